@@ -72,7 +72,7 @@ impl Pusher {
     async fn run(self, left: Arc<AtomicUsize>) -> Acknowledged {
         let mut acknowledged = Acknowledged::default();
         let take = |left: usize| left.checked_sub(1);
-        while let Ok(left) = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take) {
+        while let Ok(left) = left.try_update(Ordering::Relaxed, Ordering::Relaxed, take) {
             let tag = format!("t{}", left % TAGS);
             let name = format!("file {left}");
             if left.is_multiple_of(2) {

@@ -189,13 +189,13 @@ impl fmt::Display for Repo {
 
 impl Blob {
     pub fn of(kind: Kind, item: Item, build: Build) -> Self {
-        let item = Some(item).filter(|_| !matches!(kind, Kind::Image | Kind::Static));
+        let item = (!matches!(kind, Kind::Image | Kind::Static)).then_some(item);
         Self { kind, item, build, attachment: None }
     }
 
     /// An image has the same attachment under each of its tags.
     pub fn attached(kind: Kind, item: Item, build: Build, form: Form) -> Self {
-        Self { kind, item: Some(item).filter(|_| kind != Kind::Image), build, attachment: Some(form) }
+        Self { kind, item: (kind != Kind::Image).then_some(item), build, attachment: Some(form) }
     }
 }
 

@@ -251,7 +251,7 @@ impl Shell {
         match result {
             Ok(link) => {
                 self.link(&link, Some(to.address));
-                self.transport.dialled(to, Some(&link.connection).filter(|_| link.peer.id.node != self.node));
+                self.transport.dialled(to, (link.peer.id.node != self.node).then_some(&link.connection));
             }
             Err(error) => {
                 let error: &dyn std::error::Error = &error;

@@ -299,7 +299,7 @@ fn home(shared: &Path) -> Option<&Path> {
     let above = shared.parent().unwrap();
     let is_delegated = above.join("gossamer-agent").exists();
     assert!(is_delegated || above.to_string_lossy().contains("/gossamer.agent-"), "{}", shared.display());
-    Some(above).filter(|_| !is_delegated)
+    (!is_delegated).then_some(above)
 }
 
 async fn weights() {

@@ -18,7 +18,7 @@ const ELEMENTS_MAX: usize = 250_000;
 
 #[derive(Default)]
 pub struct Element {
-    name: Vec<u8>,
+    name: String,
     text: String,
     attributes: Box<[(String, String)]>,
     children: Vec<Element>,
@@ -32,12 +32,11 @@ impl Element {
 
     /// Its children of that name.
     pub fn named(&self, name: &str) -> impl Iterator<Item = &Self> {
-        self.children.iter().filter(move |child| child.name == name.as_bytes())
+        self.children.iter().filter(move |child| child.name == name)
     }
 
     pub fn find(&self, path: &str) -> Option<&Self> {
-        path.split('/')
-            .try_fold(self, |at, name| at.children.iter().find(|child| child.name == name.as_bytes()))
+        path.split('/').try_fold(self, |at, name| at.children.iter().find(|child| child.name == name))
     }
 
     pub fn children(&self, path: &str) -> &[Self] {
@@ -70,12 +69,12 @@ pub fn parse(text: &str, root: &str) -> Result<Element> {
                 let child = std::mem::replace(&mut open, parents.pop().unwrap_or_default());
                 open.children.push(child);
             }
-            Event::End(_) if open.name == root.as_bytes() => return Ok(open),
+            Event::End(_) if open.name == root => return Ok(open),
             Event::End(_) | Event::Eof => return Err(invalid("it is cut off, or something else")),
-            Event::Text(text) => open.text.push_str(&String::from_utf8_lossy(&text)),
-            Event::CData(text) => open.text.push_str(&String::from_utf8_lossy(&text)),
+            Event::Text(text) => open.text.push_str(&text),
+            Event::CData(text) => open.text.push_str(&text),
             Event::GeneralRef(name) => {
-                let written = format!("&{};", String::from_utf8_lossy(&name));
+                let written = format!("&{};", &*name);
                 open.text.push_str(unescape(&written).as_deref().unwrap_or(&written));
             }
             Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) | Event::DocType(_) => {}
@@ -88,8 +87,8 @@ pub fn parse(text: &str, root: &str) -> Result<Element> {
 
 fn attributes(tag: &BytesStart<'_>) -> Box<[(String, String)]> {
     let read = tag.attributes().take(ATTRIBUTES_MAX).flatten().map(|attribute| {
-        let name = String::from_utf8_lossy(attribute.key.as_ref()).into_owned();
-        let written = String::from_utf8_lossy(&attribute.value);
+        let name = attribute.key.as_ref().to_owned();
+        let written = attribute.value;
         (name, unescape(&written).as_deref().unwrap_or(&written).to_owned())
     });
     read.collect()
@@ -119,5 +118,5 @@ fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
         return None;
     };
     // .NET declares UTF-16 in files that it saves as UTF-8. In real UTF-16, the declaration would not have been found.
-    Encoding::for_label(&declaration.encoding()?.ok()?).map(Encoding::output_encoding)
+    Encoding::for_label(declaration.encoding()?.ok()?.as_bytes()).map(Encoding::output_encoding)
 }

@@ -29,7 +29,7 @@ const SECRET_BYTES: usize = 32;
 #[serde(deny_unknown_fields)]
 pub struct JoinToken {
     cores: Vec<SocketAddr>,
-    /// DNS names of the cores, with ports. Nodes of 0.1.0 cannot read a token that has some.
+    /// DNS names of the cores, with ports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     names: Vec<String>,
     mesh: MeshName,

@@ -66,7 +66,7 @@ impl Key {
     /// Signed with HMAC, with a public key as the secret.
     pub(super) fn hmac(&self, header: &Value, claims: &Value, public: &Value) -> String {
         let message = format!("{}.{}", close(header), close(claims));
-        let key = EncodingKey::from_secret(public.as_str().unwrap_or_default().as_bytes());
+        let key = EncodingKey::from_secret(public.as_str().unwrap().as_bytes()).unwrap();
         let signature = jsonwebtoken::crypto::sign(message.as_bytes(), &key, Algorithm::HS256).unwrap();
         format!("{message}.{signature}")
     }

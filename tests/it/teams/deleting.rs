@@ -180,7 +180,7 @@ async fn a_deleted_group_comes_back_with_the_sources_of_its_names() {
 async fn what_is_dropped_for_good_leaves_the_store_and_its_copies_are_named() {
     let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
     let olga = owner(&mesh, "1MiB");
-    let [copied, single] = [b'c', b's'].map(image);
+    let [copied, single] = (*b"cs").map(image);
     mesh.push("shop/web", "copied", &copied).await;
     olga.run("repo snapshot shop/web shop/frozen");
     mesh.push("shop/web", "single", &single).await;

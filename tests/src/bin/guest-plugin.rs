@@ -5,10 +5,7 @@
 //! `GUEST_SUBSCRIBER` it is a plugin of that name that only subscribes, and lists its events in the file `GUEST_EVENTS`.
 //! It has the core serve the file that the header `x-serve` names.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "test code, which is also built as an example of the program's crate"
-)]
+#![allow(clippy::unwrap_used, reason = "test code, which is also built as an example of the program's crate")]
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

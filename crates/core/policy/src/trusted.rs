@@ -184,9 +184,8 @@ impl TrustedPolicy {
             self.strain.fetch_add(STRAIN_OF_SLOW, Ordering::Relaxed);
         } else if self.strain.load(Ordering::Relaxed) > 0 {
             // Two threads may subtract the same point: the strain is only a hint.
-            let _ = self
-                .strain
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |strain| strain.checked_sub(1));
+            let _ =
+                self.strain.try_update(Ordering::Relaxed, Ordering::Relaxed, |strain| strain.checked_sub(1));
         }
     }
 

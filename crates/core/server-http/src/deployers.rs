@@ -3,13 +3,14 @@
 //! The record is a manifest in `artifacts/jobs/PROJECT/authors`, so every core of the catalog and every backup has it.
 //! Its tag is the digest of the project's files: these only ever run with the rights of a user who deployed them.
 
+mod migrations;
+
 use std::sync::Arc;
 
-use gossamer_events::{self as events, Event, Origin};
+use gossamer_events::{Event, Origin};
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag, media_type};
-use gossamer_registry::{Author, Condition, DigestMatch, Error, EventsFilter, PutManifest, Registry};
+use gossamer_registry::{Author, Condition, Error, PutManifest, Registry};
 use gossamer_server_access::access::{Principal, Restrictions, UserKind, deferred};
-use gossamer_server_base::debug;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use time::OffsetDateTime;
@@ -17,8 +18,7 @@ use time::OffsetDateTime;
 const RECORD_TYPE: &str = "application/vnd.gossamer.jobs.deployer.v1+json";
 const RECORD: &str = "dev.gossamer.jobs.deployer";
 
-/// As the rights that a manifest requires, this is invalid. So no client can store or tag a record, also not through a
-/// core of 0.1.0 that knows nothing of records.
+/// As the rights that a manifest requires, this is invalid. So no client can store or tag a record.
 const ONLY_CORES: &str = "core";
 
 /// The annotation in which the jobs plugin keeps what it has accepted, and its runs.
@@ -26,9 +26,6 @@ const PLUGIN_RECORD: &str = "dev.gossamer.jobs.record";
 
 /// The tag that the plugin deploys.
 const LATEST: &str = "latest";
-
-/// The newest events of a project that are searched for its push.
-const EVENTS_MAX: usize = 1000;
 
 /// The files of a project, and where they were pushed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +39,7 @@ pub(crate) struct Deployer {
     pub(crate) user: Principal,
     /// Present if they were signed in by single sign-on.
     pub(crate) stamp: Option<String>,
-    /// In seconds since 1970. Zero if an older core has taken the push.
+    /// In seconds since 1970. Zero if 0.1.0 has taken the push.
     pub(crate) deployed_at: u64,
 }
 
@@ -104,14 +101,7 @@ impl Deployment {
         if let Some(deployer) = self.recorded(registry).await? {
             return Ok(Some(deployer));
         }
-        let Some(user) = self.pusher(registry, manifest).await? else { return Ok(None) };
-        let deployer = Deployer { user, stamp: None, deployed_at: 0 };
-        // The event will be trimmed. Until then, the next question finds it again if this fails.
-        let is_absent = Condition { if_match: None, if_none_match: Some(DigestMatch::Anything) };
-        if let Err(error) = self.store(registry, &deployer, is_absent).await {
-            debug!(project = %self.project, %error, "Cannot record the deployer that an event names");
-        }
-        Ok(Some(deployer))
+        self.record_from_event(registry, manifest).await
     }
 
     pub(crate) async fn recorded(&self, registry: &Registry) -> Result<Option<Deployer>, Error> {
@@ -125,28 +115,6 @@ impl Deployment {
         let text = annotations.get(RECORD).filter(|_| is_by_core);
         let record = text.and_then(|text| serde_json::from_str::<Record>(text).ok());
         Ok(record.filter(|record| record.deployment == *self).and_then(Record::deployer))
-    }
-
-    /// A core of 0.1.0 records nothing, but its event names the user. It does not name groups, so that is enough only
-    /// for users with a password.
-    async fn pusher(&self, registry: &Registry, manifest: Digest) -> Result<Option<Principal>, Error> {
-        let stored = match registry.manifest(&self.project, &Reference::Digest(manifest)).await {
-            Err(Error::ManifestUnknown(_)) => return Ok(None),
-            stored => stored?,
-        };
-        if !matches!(stored.manifest.layers(), [layer] if layer.digest == self.bundle) {
-            return Ok(None);
-        }
-        let repository = Some(self.project.clone());
-        let filter = EventsFilter { repository, newest_first: true, ..EventsFilter::default() };
-        let listed = registry.list_events(&filter, EVENTS_MAX).await?.items;
-        let push = listed.into_iter().filter_map(|listed| listed.event).find(|event| {
-            [events::Action::ManifestPut, events::Action::TagPut].contains(&event.action)
-                && event.digest == manifest
-                && event.tag.as_ref().is_some_and(|tag| tag.as_str() == LATEST)
-        });
-        let Some(Origin::External { principal }) = push.map(|event| event.origin) else { return Ok(None) };
-        Ok(principal.parse().ok().filter(|user| !brings_groups(user)))
     }
 
     async fn store(

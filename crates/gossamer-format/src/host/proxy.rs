@@ -17,6 +17,7 @@ mod guards;
 mod imports;
 mod indexes;
 mod listings;
+mod migrations;
 mod misses;
 mod names;
 mod oci;

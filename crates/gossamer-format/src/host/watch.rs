@@ -20,8 +20,8 @@ const ROUNDS_PER_SCAN: u64 = 10;
 impl Shared {
     pub(super) async fn watch(self: Arc<Self>) {
         sleep(FIRST_AFTER).await;
-        for round in 0_u64.. {
-            if let Err(error) = self.examine_all(round % ROUNDS_PER_SCAN == 0).await {
+        for round in (0..ROUNDS_PER_SCAN).cycle() {
+            if let Err(error) = self.examine_all(round == 0).await {
                 debug!(%error, "Cannot list the repositories for doctor, will try again");
             }
             sleep(REPORTED_EVERY).await;

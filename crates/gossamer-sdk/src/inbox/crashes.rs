@@ -180,7 +180,7 @@ fn open(path: &Path) -> io::Result<(File, Vec<Position>)> {
     let mut bytes = Vec::new();
     io::Read::read_to_end(&mut file, &mut bytes)?;
     file.set_len(0)?;
-    let events = bytes.chunks_exact(SLOT_BYTES).filter_map(|slot| {
+    let events = bytes.as_chunks::<SLOT_BYTES>().0.iter().filter_map(|slot| {
         let sequence = Sequence::new(u64::from_be_bytes(*slot.last_chunk()?));
         (sequence != Sequence::ZERO)
             .then_some(Position { log: LogId::from_bytes(*slot.first_chunk()?), sequence })

@@ -2,6 +2,7 @@
 
 pub(crate) mod foreign;
 pub(crate) mod format;
+mod migrations;
 mod rules;
 mod setting;
 mod storage;

@@ -8,7 +8,7 @@ use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, Writer};
 
 use crate::compressed;
-use crate::mirror::walk::{Unreadable, Visit, attribute, walk};
+use crate::mirror::walk::{Unreadable, Visit, attribute, lossy_utf8, walk};
 
 /// The erratum of a large module has a few hundred kilobytes.
 const ERRATUM_BYTES_MAX: u64 = 16 << 20;
@@ -127,7 +127,7 @@ fn each(
     mut visit: impl FnMut(Erratum) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
     let (content, _ending) = compressed::open(document)?;
-    let mut reader = Reader::from_reader(BufReader::new(content).take(ERRATUM_BYTES_MAX));
+    let mut reader = Reader::from_reader(BufReader::new(lossy_utf8(content)).take(ERRATUM_BYTES_MAX));
     let mut buffer = Vec::new();
     let mut element = Writer::new(Vec::new());
     let mut depth = 0_usize;
@@ -137,7 +137,7 @@ fn each(
         let was_inside = depth > 1;
         match &event {
             Event::Start(root) | Event::Empty(root)
-                if depth == 0 && root.local_name().as_ref() != b"updates" =>
+                if depth == 0 && root.local_name().as_ref() != "updates" =>
             {
                 return Err(Unreadable::Content("it is no list of errata".to_owned()));
             }
@@ -166,19 +166,18 @@ fn each(
 
 impl Erratum {
     fn parse(xml: &[u8]) -> Result<Self, Unreadable> {
-        // Old lists are in Latin-1, and one such byte would make the merged list invalid.
         let xml = String::from_utf8_lossy(xml).into_owned();
         let mut id = None;
         let mut files = BTreeSet::new();
         walk(xml.as_bytes(), |visit| {
             match visit {
-                Visit::Open(element) if element.local_name().as_ref() == b"package" => {
+                Visit::Open(element) if element.local_name().as_ref() == "package" => {
                     files.insert(usual_name(element)?);
                 }
-                Visit::Close(b"filename", path) => {
+                Visit::Close("filename", path) => {
                     files.insert(file_name(path).to_owned());
                 }
-                Visit::Close(b"id", text) if id.is_none() => id = Some(text.to_owned()),
+                Visit::Close("id", text) if id.is_none() => id = Some(text.to_owned()),
                 Visit::Open(_) | Visit::Close(..) => {}
             }
             Ok(())

@@ -147,13 +147,13 @@ fn recognise(content: impl Read) -> Result<(Known, &'static str), Unreadable> {
     let mut root = None;
     walk(beginning.as_slice().chain(content), |visit| {
         if let Visit::Open(element) = visit {
-            root.get_or_insert_with(|| element.local_name().as_ref().to_vec());
+            root.get_or_insert_with(|| element.local_name().as_ref().to_owned());
         }
         Ok(())
     })?;
     let kind = match root.as_deref() {
-        Some(b"comps") => Some("comps"),
-        Some(b"updates") => Some("updateinfo"),
+        Some("comps") => Some("comps"),
+        Some("updates") => Some("updateinfo"),
         _ => None,
     };
     Ok((kind.map(|kind| (kind, ".xml")), ending))

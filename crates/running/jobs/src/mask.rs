@@ -68,8 +68,9 @@ impl Mask {
         let mut patterns: BTreeSet<_> = self.patterns.iter().cloned().collect();
         for form in secrets.into_iter().flat_map(|secret| forms::all(secret.expose())) {
             let form = form.as_bytes();
-            let parts = form.chunks_exact(PART_BYTES).chain(form.rchunks(PART_BYTES).next());
-            patterns.extend(parts.map(<[u8]>::to_vec));
+            let (parts, _) = form.as_chunks::<PART_BYTES>();
+            patterns.extend(parts.iter().map(Vec::from));
+            patterns.extend(form.rchunks(PART_BYTES).next().map(Vec::from));
         }
         Self { patterns: patterns.into_iter().collect() }
     }

@@ -165,8 +165,10 @@ impl Settings {
         let anywhere = http::Uri::from_static("https://example.org");
         PROXIES.into_iter().find(|name| {
             variable(name).is_some_and(|value| {
-                let proxy =
-                    Matcher::builder().all(value.to_string_lossy().as_ref()).build().intercept(&anywhere);
+                let proxy = Matcher::builder()
+                    .all(value.to_string_lossy().as_ref())
+                    .build_lossy()
+                    .intercept(&anywhere);
                 // A `#` or `/` in a password leaves a port that is no number, which only `Url` notices.
                 let url = proxy.and_then(|proxy| Url::parse(&proxy.uri().to_string()).ok());
                 !url.is_some_and(|url| matches!(url.scheme(), "http" | "https"))

@@ -125,7 +125,7 @@ pub fn layers(manifest: &Manifest) -> BTreeMap<String, Descriptor> {
 
 /// FNV-1a, which must never change. `package` is normalised.
 pub fn name_hash(directory: &str, package: &str) -> u32 {
-    let bytes = directory.bytes().chain([b'/']).chain(package.bytes());
+    let bytes = directory.bytes().chain(*b"/").chain(package.bytes());
     bytes.fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }
 

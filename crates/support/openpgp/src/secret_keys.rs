@@ -183,8 +183,8 @@ fn candidate<'a>(
     // A direct signature often only names who may revoke the key.
     let newest = bindings.into_iter().max_by_key(|signature| (signature.typ() != Some(Key), made(signature)));
     let created = i64::from(key.created_at().as_secs());
-    let lifetime = newest.and_then(Signature::key_expiration_time).map(|lifetime| lifetime.as_secs());
-    let expiry = lifetime.filter(|seconds| *seconds > 0).map(|seconds| created + i64::from(seconds));
+    let lifetime = newest.and_then(Signature::key_expiration_time).and_then(|lifetime| lifetime.as_secs());
+    let expiry = lifetime.map(|seconds| created + i64::from(seconds));
     let until = revocations.into_iter().map(made).chain(expiry).min().unwrap_or(i64::MAX);
     let may_sign = newest.is_some_and(|signature| signature.key_flags().sign());
     (Candidate { key, since: newest.map_or(created, made), until }, may_sign)

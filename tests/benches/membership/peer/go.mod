@@ -1,6 +1,6 @@
 module gossamer.example/peer
 
-go 1.22
+go 1.27
 
 require github.com/hashicorp/memberlist v0.5.3
 

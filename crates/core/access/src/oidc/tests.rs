@@ -152,9 +152,9 @@ fn a_public_key_is_no_secret_to_sign_by() {
         for (kid, alg) in [("one", "HS256"), ("secret", "HS256"), ("secret", "ES256")] {
             let header = json!({ "alg": alg, "kid": kid });
             let message = format!("{}.{}", b64(header.to_string()), b64(claims().to_string()));
-            let key = EncodingKey::from_secret(&secret);
-            let signature =
-                jsonwebtoken::crypto::sign(message.as_bytes(), &key, jsonwebtoken::Algorithm::HS256).unwrap();
+            // jsonwebtoken would not sign with an empty key.
+            let key = aws_lc_rs::hmac::Key::new(aws_lc_rs::hmac::HMAC_SHA256, &secret);
+            let signature = b64(aws_lc_rs::hmac::sign(&key, message.as_bytes()));
             let refused = fixture.verify(&format!("{message}.{signature}")).unwrap_err();
             assert!(matches!(refused, Refused::Algorithm | Refused::Key), "{kid} {alg}: {refused}");
         }

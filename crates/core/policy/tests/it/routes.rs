@@ -183,7 +183,7 @@ impl gossamer_policy::Lookups for HalfFull {
     ) -> Result<gossamer_policy::Answer, gossamer_policy::LookupError> {
         let digest = gossamer_oci::Digest::sha256(format!("{lookup:?}").as_bytes());
         let found = gossamer_policy::FoundBlob { digest, media_type: "text/plain".parse().unwrap() };
-        Ok(gossamer_policy::Answer::BlobDigest(Some(found).filter(|_| digest.hex().as_bytes()[0] < b'8')))
+        Ok(gossamer_policy::Answer::BlobDigest((digest.hex().as_bytes()[0] < b'8').then_some(found)))
     }
 }
 

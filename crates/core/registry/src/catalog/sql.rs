@@ -332,7 +332,7 @@ impl Error {
             }
             // The index of the journal cannot grow.
             Self::Sqlite(rusqlite::Error::SqliteFailure(error, _))
-                if error.extended_code == rusqlite::ffi::SQLITE_IOERR_SHMSIZE =>
+                if error.extended_code.get() == rusqlite::ffi::SQLITE_IOERR_SHMSIZE =>
             {
                 crate::Error::StorageFull
             }

@@ -32,8 +32,7 @@ pub struct Delegation {
     repository: RepositoryName,
     /// If the user came with a core's token: the actions that it covers in that repository.
     scope: Option<Vec<Action>>,
-    /// None from an older core.
-    purpose: Option<Purpose>,
+    purpose: Purpose,
     /// The user's address, for the audit log.
     client: Option<SocketAddr>,
     /// Whether what is downloaded is only described to the user.
@@ -93,7 +92,7 @@ impl Delegation {
             user: principal.holder(),
             repository,
             scope,
-            purpose: Some(Purpose::Other),
+            purpose: Purpose::Other,
             client: None,
             only_describes: false,
             reads_group: false,
@@ -119,14 +118,14 @@ impl Delegation {
     pub fn for_request(self, method: &Method, path: &str) -> Self {
         let only_describes = path.splitn(4, '/').nth(3) == Some("api/v1/repository/about");
         let purpose = if only_describes { Purpose::Download } else { Purpose::of(method, path) };
-        Self { purpose: Some(purpose), only_describes, ..self }
+        Self { purpose, only_describes, ..self }
     }
 
     pub fn counts_downloads(&self) -> bool {
-        self.purpose == Some(Purpose::Download) && !self.only_describes
+        self.purpose == Purpose::Download && !self.only_describes
     }
 
-    pub fn purpose(&self) -> Option<Purpose> {
+    pub fn purpose(&self) -> Purpose {
         self.purpose
     }
 
@@ -257,7 +256,7 @@ impl Delegation {
                     &scope.iter().map(|action| action.word()).collect::<Vec<_>>().join(" "),
                 );
             }
-            text.extend_pairs(self.purpose.map(|purpose| ("purpose", purpose.word())));
+            text.append_pair("purpose", self.purpose.word());
             let entries = self.user.restrictions().map(Restrictions::entries).unwrap_or_default();
             text.extend_pairs(entries.iter().map(|entry| ("token", entry)));
             text.extend_pairs(self.client.map(|client| ("client", client.to_string())));
@@ -281,7 +280,7 @@ impl Delegation {
         let mut user = None;
         let mut repository = None;
         let mut scope = None;
-        let mut purpose = None;
+        let mut purpose = Purpose::Other;
         let mut groups = Vec::new();
         let mut token = Vec::new();
         let mut client = None;
@@ -291,7 +290,7 @@ impl Delegation {
             match &*key {
                 "repository" => repository = value.parse().ok(),
                 "user" => user = value.parse().ok(),
-                "purpose" => purpose = Some(Purpose::from_word(&value)),
+                "purpose" => purpose = Purpose::from_word(&value),
                 "group" => groups.push(value.into_owned()),
                 "token" => token.push(value.into_owned()),
                 "client" => client = value.parse().ok(),

@@ -11,7 +11,7 @@ use super::{Access, IssueError, Login, Refusal, now};
 /// Enough for a browser to ask where to save the file. A download that has begun may take longer.
 const LINK_SECONDS: u64 = 60;
 
-/// Begins the name of such a token's only scope. That grants nothing, also at an older core.
+/// Begins the name of such a token's only scope. That grants nothing.
 const LINK: &str = "link:";
 
 fn scope(target: &str) -> Scope {

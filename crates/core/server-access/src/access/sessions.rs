@@ -17,7 +17,7 @@ use super::{
     Access, Action, IssueError, Issued, Login, Principal, Refusal, StoreError, User, UserKind, now, user,
 };
 
-/// Values of the claim `kind`. They are no principal's, so older cores, which cannot check such tokens, refuse them.
+/// Values of the claim `kind`. They are no principal's.
 const OF_ACCESS_TOKEN: &str = "access_token";
 const OF_SIGN_IN: &str = "sign_in";
 

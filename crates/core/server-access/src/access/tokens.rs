@@ -188,12 +188,12 @@ pub(super) fn session() -> Scope {
     Scope { kind: Kind::Registry, name: SESSION.to_owned(), actions: Vec::new() }
 }
 
-/// The token server leaves out scopes without actions, so no token of an older core is one.
+/// The token server leaves out scopes without actions, so none of its tokens is one.
 pub(super) fn is_session(scope: &Scope) -> bool {
     scope.kind == Kind::Registry && scope.name == SESSION && scope.actions.is_empty()
 }
 
-/// The session that a token is, or was issued to. It is a part of the id, because older cores refuse further claims.
+/// The session that a token is, or was issued to.
 pub(super) fn session_id(claims: &Claims) -> Option<&str> {
     let own = claims.access.iter().any(is_session).then_some(claims.jti.as_str());
     claims.jti.split_once('.').map(|(session, _)| session).or(own)

@@ -16,6 +16,6 @@ pub(crate) async fn policies() -> Policies {
 
 #[test]
 #[ignore = "not a test: other tests start it as their evaluator"]
-fn evaluator_child() {
-    gossamer_policy::evaluator_main();
+fn evaluator_child() -> std::process::ExitCode {
+    gossamer_policy::evaluator_main()
 }

@@ -53,7 +53,7 @@ answers! {
         used: u64,
         /// In seconds since 1970.
         expires: i64,
-        /// The token works while the mesh trusts one of these roots. Empty if an older core keeps the token.
+        /// The token works while the mesh trusts one of these roots. Empty for a token from before that was recorded.
         #[doc(hidden)]
         pins: Vec<String>,
         /// When a rotation of the root will end the token, if that is before it expires. In seconds since 1970.

@@ -122,7 +122,7 @@ answers! {
     struct Problem {
         status: u16,
         title: String,
-        /// What programs branch on. Cores up to 0.3.0 send none, and later ones may add codes.
+        /// What programs branch on. Later releases may add codes.
         #[schemars(extend("examples" = gossamer_oci::refusal::Code::ALL))]
         #[doc(hidden)]
         code: String,

@@ -98,10 +98,9 @@ requests! {
         webhooks: Vec<WebhookResource>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         guards: Vec<GuardResource>,
-        /// The sources of advisories, by name. An administrator's export has them together with a stamp. `apply` removes none.
+        /// The sources of advisories, by name. An administrator's export has them. `apply` removes none.
         #[serde(skip_serializing_if = "BTreeMap::is_empty")]
         advisories: BTreeMap<String, gossamer_guards::source::Settings>,
-        /// An export has them only together with a stamp.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         plugins: Vec<PluginResource>,
     }

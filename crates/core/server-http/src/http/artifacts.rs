@@ -108,7 +108,7 @@ async fn serve(State(gateway): State<Arc<Gateway>>, request: Request) -> Respons
 
 /// A plugin that is mounted at the console's paths keeps them.
 fn console(gateway: &Gateway, request: &Request) -> Option<BoxFuture<'static, Response>> {
-    let path = Some(request.uri().path()).filter(|_| request.method().is_safe())?;
+    let path = request.method().is_safe().then(|| request.uri().path())?;
     let page = match path.strip_prefix(manual::PREFIX) {
         Some(name) => manual::answer(name.to_owned()).boxed(),
         None => ready(super::console::answer(path, request.headers())?).boxed(),

@@ -32,7 +32,7 @@ pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request
             return Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into_response();
         };
         request.extensions_mut().insert(Through(delegation.repository().clone()));
-        if delegation.purpose() == Some(Purpose::Snapshot) {
+        if delegation.purpose() == Purpose::Snapshot {
             request.extensions_mut().insert(Unguarded);
         }
         request.extensions_mut().insert(Delegated::new(access, delegation));
@@ -62,7 +62,7 @@ impl Delegated {
         self.delegation.repository()
     }
 
-    pub(super) fn purpose(&self) -> Option<Purpose> {
+    pub(super) fn purpose(&self) -> Purpose {
         self.delegation.purpose()
     }
 

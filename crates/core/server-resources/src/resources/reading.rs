@@ -99,14 +99,12 @@ impl Resources {
         Ok(Document::Guard(guard))
     }
 
-    /// What no file defines and the caller may see, in the form that [`apply`](Self::apply) takes.
+    /// What the caller may see, in the form that [`apply`](Self::apply) takes.
     pub async fn export(&self, client: &dyn Client, stamp: Option<String>) -> Result<Value, Error> {
         self.require_reader(client.principal(), Kind::Team).await?;
         let all = self.read(|view| Kind::ALL.map(|kind| (kind, view.catalog_documents(kind)))).await?;
-        // The program of 0.3.0 asks for no stamp, and refuses a key that it does not know.
-        let has_plugins = stamp.is_some();
         let mut exported = Map::from_iter(stamp.map(|stamp| ("stamp".to_owned(), stamp.into())));
-        for (kind, documents) in all.into_iter().filter(|(kind, _)| has_plugins || *kind != Kind::Plugin) {
+        for (kind, documents) in all {
             let mut documents = self.visible(client.principal(), documents).await;
             if kind == Kind::Repository {
                 documents = self.with_formats(client, documents).await?;

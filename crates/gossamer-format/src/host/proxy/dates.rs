@@ -7,8 +7,7 @@ use time::OffsetDateTime;
 
 use crate::{File, Kind};
 
-/// By file, and for instances of 0.2.0 also by version. None is ever removed, or a file that is missing from one answer
-/// would be young again.
+/// By file. None is ever removed, or a file that is missing from one answer would be young again.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Dates(BTreeMap<String, Date>);
 
@@ -52,7 +51,6 @@ impl Dates {
             };
             let date = Date { time: time.unwrap_or(now), seen: now, is_late, is_open: time.is_none() };
             self.0.entry(key(file)).or_insert(date);
-            self.0.entry(version_key(file)).or_insert(date);
         }
     }
 

@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::Remote;
 use super::dates::{self, Dates};
 use super::exchange::DOCUMENT_BYTES_MAX;
+use super::migrations;
 use super::status::Topic;
 use super::table::Table;
-use crate::host::embedded::ReleasedIndex;
 use crate::host::functions::blocking;
 use crate::host::memory::Memory;
 use crate::host::row;
@@ -36,7 +36,7 @@ pub(super) struct IndexName {
 pub(super) struct UpstreamIndex {
     pub(super) files: Vec<File>,
     pub(super) dates: Dates,
-    /// 0.2.0 has dated only versions.
+    /// False until [`migrations::date_files`] has run.
     #[serde(default)]
     pub(super) dates_files: bool,
     pub(super) requests: Vec<(Fetch, Option<String>)>,
@@ -97,14 +97,7 @@ impl Packed {
     /// The caller has the memory for it.
     pub(super) async fn unpack(&self) -> Result<UpstreamIndex> {
         let content = self.content.clone();
-        blocking(move || {
-            let mut index: UpstreamIndex = parse(&content.load()?)?;
-            if !index.dates_files {
-                index.dates.copy_to_files(&index.files);
-            }
-            Ok(index)
-        })
-        .await
+        blocking(move || parse(&content.load()?).map(migrations::date_files)).await
     }
 }
 
@@ -136,15 +129,7 @@ impl Remote {
         if let Some(row) = self.find_record(&name.record()).await? {
             return Ok(Some(row.digest));
         }
-        let Some(storage) = self.host.storage() else { return Ok(None) };
-        let Some(ReleasedIndex { files, sightings }) =
-            storage.released_index(self.cached(&name.package)).await?
-        else {
-            return Ok(None);
-        };
-        let index =
-            UpstreamIndex { files, dates: Dates::of_sightings(&sightings), ..UpstreamIndex::default() };
-        self.store_index(name, index, None).await.map(Some)
+        self.migrate_index(name).await
     }
 
     /// Gives fetched files the facts that the stored index of their package has now, such as a yank, and adds its pointers.

@@ -20,7 +20,7 @@ const DELETES_AT_ONCE: usize = 16;
 /// So many manifests without a tag are deleted at once, with a request for each. More are left to garbage collection.
 const DROPPED_MAX: u64 = 100;
 
-/// Staged tags that an older core deletes in one transaction, for which all its other writes wait.
+/// Staged tags that a core deletes in one transaction, for which all its other writes wait.
 const LEFT_MAX: usize = 1_000;
 
 impl Staging {
@@ -143,7 +143,7 @@ impl Staging {
     async fn delete_staged(&self) -> Result<(), ClientError> {
         let mut after = None;
         let mut seen = 0;
-        // Cores that know commits remove a large repository in the background.
+        // After commits, a core removes a large repository in the background.
         while seen == 0 || self.has_pushed_singly.load(Ordering::Relaxed) {
             let page = self.registry.digests(&self.staged, after.as_ref()).await?;
             let Some((last, _)) = page.last_key_value() else { break };

@@ -11,7 +11,7 @@ pub(super) async fn check(file: &Path) -> Verdict {
     let text = gossamer_disk::text::read(file)?;
     let package =
         text.lines().find_map(|line| line.trim_start().strip_prefix("package")?.split_whitespace().next());
-    let mut suite = read_suite(&[file.to_owned()], None, None)?;
+    let mut suite = read_suite(std::slice::from_ref(file), None, None)?;
     match package {
         Some("authz") => core::check_as("access.policy", file).await,
         Some("admission") => core::check_as("admission.policy", file).await,

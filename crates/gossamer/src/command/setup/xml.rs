@@ -63,10 +63,9 @@ pub(super) fn elements(text: &str) -> anyhow::Result<Vec<Element>> {
         let event = reader.read_event()?;
         let end = usize::try_from(reader.buffer_position())?;
         if let Event::Start(tag) | Event::Empty(tag) = &event {
-            let name = String::from_utf8_lossy(tag.name().into_inner());
+            let name = tag.name().into_inner();
             let path = open.last().map_or(name.to_string(), |parent| format!("{}/{name}", parent.path));
-            let key =
-                tag.try_get_attribute("key")?.map(|key| String::from_utf8_lossy(&key.value).into_owned());
+            let key = tag.try_get_attribute("key")?.map(|key| key.value.into_owned());
             let list = if matches!(event, Event::Empty(_)) { &mut all } else { &mut open };
             list.push(Element { path, key: key.unwrap_or_default(), whole: start..end, content: None });
         } else if matches!(event, Event::End(_)) {

@@ -1,6 +1,5 @@
 //! Where the proxy finds pypi's projects and keeps fetched files: in `PROJECT.upstream`, where the policy looks for them.
 
-use axum::body::to_bytes;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
@@ -16,7 +15,6 @@ use super::{CONFIG_TYPE, Document, METADATA, Stored, format, version};
 use crate::error::ApiError;
 use crate::file::{FILE_TYPE, TITLE};
 use crate::names::{Format, Place};
-use crate::page::{PAGE_BYTES_MAX, ProjectPage};
 
 #[derive(Serialize, Deserialize)]
 struct Facts {
@@ -166,19 +164,8 @@ impl Storage for Stored {
         .boxed()
     }
 
-    /// Releases before 0.3.0 have stored the page as a file without a name.
     fn released_index<'a>(&'a self, of: Cached<'a>) -> BoxFuture<'a, Result<Option<ReleasedIndex>>> {
-        async move {
-            let part = self.fetched_part(of)?;
-            let found = self.registry.manifest(&part, &Reference::Tag(tag(of, "")?)).await?;
-            let Some(layer) = found.as_ref().and_then(|(_, manifest)| manifest.layers().first()) else {
-                return Ok(None);
-            };
-            let Some(content) = self.registry.blob(&part, &layer.digest).await? else { return Ok(None) };
-            let content = to_bytes(content, PAGE_BYTES_MAX).await.map_err(ApiError::internal)?;
-            released(of.package, &serde_json::from_slice(&content).map_err(ApiError::internal)?).map(Some)
-        }
-        .boxed()
+        self.released_page(of).boxed()
     }
 }
 
@@ -217,19 +204,12 @@ impl Stored {
     }
 }
 
-pub(super) fn released(project: &str, page: &ProjectPage) -> Result<ReleasedIndex> {
-    let sighted: Vec<_> = page.ever_listed().filter(|entry| entry.first_seen.is_some()).cloned().collect();
-    let sighted = format::files(project, &sighted)?.into_iter();
-    let sightings = sighted.filter_map(|file| file.published.map(|seen| (file, seen))).collect();
-    Ok(ReleasedIndex { files: format::files(project, page.files())?, sightings })
-}
-
 pub(super) fn place(repository: &str, project: &str) -> Result<Place, ApiError> {
     Ok(Place::new(repository.parse()?, project.parse()?)?)
 }
 
 /// It depends on the upstream, so that content from a previous one is not found. The policy computes the same tag.
-fn tag(of: Cached<'_>, name: &str) -> Result<Tag> {
+pub(super) fn tag(of: Cached<'_>, name: &str) -> Result<Tag> {
     let document = serde_json::to_vec(&Document::new(of.upstream).map_err(Error::invalid)?)?;
     let upstream = gossamer_sdk::Digest::sha256(&document).hex();
     gossamer_sdk::layout::name_tag(&format!("{upstream}/{name}")).ok_or_else(|| Error::not_found(name))

@@ -42,18 +42,18 @@ struct Entry {
 impl Entry {
     fn open(&mut self, element: &BytesStart<'_>) -> Result<(), Unreadable> {
         match element.local_name().as_ref() {
-            b"checksum" => self.checksum_type = attribute(element, "type")?,
-            b"location" => self.location = Some(Location::of(element)?),
-            b"size" => self.size = attribute(element, "package")?.and_then(|size| size.parse().ok()),
+            "checksum" => self.checksum_type = attribute(element, "type")?,
+            "location" => self.location = Some(Location::of(element)?),
+            "size" => self.size = attribute(element, "package")?.and_then(|size| size.parse().ok()),
             _ => {}
         }
         Ok(())
     }
 
-    fn close(&mut self, name: &[u8], text: &str) {
+    fn close(&mut self, name: &str, text: &str) {
         match name {
-            b"checksum" => self.checksum = Some(text.to_owned()),
-            b"size" if !text.is_empty() => self.size = text.parse().ok(),
+            "checksum" => self.checksum = Some(text.to_owned()),
+            "size" if !text.is_empty() => self.size = text.parse().ok(),
             _ => {}
         }
     }
@@ -73,14 +73,14 @@ pub(super) fn files(repomd: &[u8]) -> Result<Vec<(String, Listed)>, Unreadable> 
     let (mut files, mut kind, mut entry) = (Vec::new(), None, Entry::default());
     walk(repomd, |visit| {
         match visit {
-            Visit::Open(element) if element.local_name().as_ref() == b"data" => {
+            Visit::Open(element) if element.local_name().as_ref() == "data" => {
                 kind = attribute(element, "type")?
             }
             Visit::Open(element) => entry.open(element)?,
-            Visit::Close(b"data", _) if files.len() >= FILES_MAX => {
+            Visit::Close("data", _) if files.len() >= FILES_MAX => {
                 return Err(Unreadable::Content(format!("it names more than {FILES_MAX} files")));
             }
-            Visit::Close(b"data", _) => files.push((kind.take().unwrap_or_default(), entry.finish()?)),
+            Visit::Close("data", _) => files.push((kind.take().unwrap_or_default(), entry.finish()?)),
             Visit::Close(name, text) => entry.close(name, text),
         }
         Ok(())
@@ -99,17 +99,17 @@ pub(super) fn packages(
     walk(compressed::open(primary)?.0.take(PRIMARY_BYTES_MAX), |step| {
         match step {
             Visit::Open(element) => match element.local_name().as_ref() {
-                b"metadata" => is_list = true,
-                b"format" => is_within_format = true,
+                "metadata" => is_list = true,
+                "format" => is_within_format = true,
                 _ if is_within_format => {}
                 _ => entry.open(element)?,
             },
-            Visit::Close(b"format", _) => is_within_format = false,
+            Visit::Close("format", _) => is_within_format = false,
             Visit::Close(_, _) if is_within_format => {}
-            Visit::Close(b"package", _) if count >= PACKAGES_MAX => {
+            Visit::Close("package", _) if count >= PACKAGES_MAX => {
                 return Err(Unreadable::Content(format!("it has more than {PACKAGES_MAX} packages")));
             }
-            Visit::Close(b"package", _) => {
+            Visit::Close("package", _) => {
                 count += 1;
                 visit(entry.finish()?)?;
             }

@@ -10,7 +10,7 @@ use quick_xml::{Reader, Writer};
 
 use super::index::PRIMARY_BYTES_MAX;
 use super::location::Location;
-use super::walk::Unreadable;
+use super::walk::{Unreadable, lossy_utf8};
 use crate::compressed;
 
 /// The path at which the mirror serves a package.
@@ -24,7 +24,7 @@ pub(super) fn path(location: &Location) -> String {
 /// Copies a list that has been read once already, into gzip.
 pub(super) fn rewrite(primary: impl Read, to: impl Write) -> Result<(), Unreadable> {
     let mut reader =
-        Reader::from_reader(BufReader::new(compressed::open(primary)?.0.take(PRIMARY_BYTES_MAX)));
+        Reader::from_reader(BufReader::new(lossy_utf8(compressed::open(primary)?.0.take(PRIMARY_BYTES_MAX))));
     let (mut writer, mut buffer) = (Writer::new(GzEncoder::new(to, Compression::default())), Vec::new());
     let relocated = |element: &BytesStart<'_>| {
         Location::of(element)
@@ -36,11 +36,37 @@ pub(super) fn rewrite(primary: impl Read, to: impl Write) -> Result<(), Unreadab
             return Ok(writer.into_inner().finish()?.flush()?);
         }
         if let Event::Empty(element) | Event::Start(element) = &mut event
-            && element.name().as_ref() == b"location"
+            && element.name().as_ref() == "location"
         {
             *element = relocated(element)?;
         }
         writer.write_event(event)?;
         buffer.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mirror::index;
+
+    #[test]
+    fn a_list_with_a_byte_of_latin_1_is_read_and_copied() {
+        let checksum = format!("<checksum type=\"sha256\">{}</checksum>", "ab".repeat(32));
+        let end = b"<packager>Ren\xe9</packager><location href=\"../a.rpm\"/></package></metadata>";
+        let primary = [b"<metadata><package>", checksum.as_bytes(), end].concat();
+        let paths = |list: &[u8]| {
+            let mut paths = Vec::new();
+            index::packages(list, |listed| {
+                paths.push(path(&listed.location));
+                Ok(())
+            })
+            .unwrap();
+            paths
+        };
+        let mut copy = Vec::new();
+        rewrite(primary.as_slice(), &mut copy).unwrap();
+        assert_eq!(paths(&primary).len(), 1);
+        assert_eq!(paths(&copy), paths(&primary));
     }
 }

@@ -72,17 +72,17 @@ fn metalink(list: &str) -> Result<Sources, Unreadable> {
     walk(list.as_bytes(), |visit| {
         match visit {
             Visit::Open(element) => match element.local_name().as_ref() {
-                b"url" => {
+                "url" => {
                     preference =
                         attribute(element, "preference")?.and_then(|text| text.parse().ok()).unwrap_or(0);
                 }
-                b"hash" => algorithm = attribute(element, "type")?.unwrap_or_default(),
+                "hash" => algorithm = attribute(element, "type")?.unwrap_or_default(),
                 _ => {}
             },
-            Visit::Close(b"url", text) => {
+            Visit::Close("url", text) => {
                 ranked.extend(text.strip_suffix(REPOMD).and_then(server).map(|url| (preference, url)));
             }
-            Visit::Close(b"hash", text) => repomd.extend(Checksum::new(&algorithm, text)),
+            Visit::Close("hash", text) => repomd.extend(Checksum::new(&algorithm, text)),
             Visit::Close(_, _) => {}
         }
         Ok(())

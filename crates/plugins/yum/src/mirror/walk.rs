@@ -3,6 +3,8 @@
 use std::cell::Cell;
 use std::io::{self, Read};
 
+use encoding_rs::UTF_8;
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 
@@ -16,7 +18,7 @@ const DEPTH_MAX: usize = 64;
 pub(crate) enum Visit<'a> {
     Open(&'a BytesStart<'a>),
     /// With the text in it, if it contains no element.
-    Close(&'a [u8], &'a str),
+    Close(&'a str, &'a str),
 }
 
 /// The document is malformed.
@@ -53,13 +55,19 @@ impl<R: Read> Read for InParts<'_, R> {
     }
 }
 
+/// Old lists have bytes of Latin-1, at which the parser would stop.
+pub(crate) fn lossy_utf8(document: impl Read) -> impl Read {
+    DecodeReaderBytesBuilder::new().encoding(Some(UTF_8)).build(document)
+}
+
 /// Visits every element of a document, in order.
 pub(crate) fn walk(
     document: impl Read,
     mut visit: impl FnMut(Visit<'_>) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
     let length = Cell::new(0);
-    let document = io::BufReader::with_capacity(64 * 1024, InParts { content: document, length: &length });
+    let document =
+        io::BufReader::with_capacity(64 * 1024, InParts { content: lossy_utf8(document), length: &length });
     let mut reader = Reader::from_reader(document);
     reader.config_mut().expand_empty_elements = true;
     let (mut buffer, mut text, mut depth) = (Vec::new(), String::new(), 0_usize);
@@ -75,7 +83,7 @@ pub(crate) fn walk(
                 visit(Visit::Close(element.local_name().as_ref(), text.trim()))?;
                 text.clear();
             }
-            Event::Text(part) => text.push_str(&String::from_utf8_lossy(&part)), // old lists are in Latin-1
+            Event::Text(part) => text.push_str(&part),
             Event::GeneralRef(reference) => {
                 let letter = reference.resolve_char_ref()?.or_else(|| predefined(&reference));
                 text.extend(letter);
@@ -100,13 +108,13 @@ pub(crate) fn walk(
     }
 }
 
-fn predefined(name: &[u8]) -> Option<char> {
+fn predefined(name: &str) -> Option<char> {
     match name {
-        b"amp" => Some('&'),
-        b"lt" => Some('<'),
-        b"gt" => Some('>'),
-        b"quot" => Some('"'),
-        b"apos" => Some('\''),
+        "amp" => Some('&'),
+        "lt" => Some('<'),
+        "gt" => Some('>'),
+        "quot" => Some('"'),
+        "apos" => Some('\''),
         _ => None,
     }
 }

@@ -84,7 +84,8 @@ pub(super) fn check_texts(headers: &[u8], start: usize) -> Result<(), NotAnRpm> 
     let (index, data) = rest.split_at_checked(entries as usize * ENTRY_BYTES).ok_or(NotAnRpm::Malformed)?;
     let mut bytes_left = data_bytes as usize;
     let mut all_texts = 0;
-    for [_, kind, offset, count] in index.chunks_exact(ENTRY_BYTES).filter_map(words) {
+    for [_, kind, offset, count] in index.as_chunks::<ENTRY_BYTES>().0.iter().filter_map(|entry| words(entry))
+    {
         if !TEXT_KINDS.contains(&kind) {
             continue;
         }
@@ -104,7 +105,7 @@ pub(super) fn check_texts(headers: &[u8], start: usize) -> Result<(), NotAnRpm> 
 /// Checks that every entry lies within the data, and that all of them together are not larger than the data.
 fn check_index(index: &[u8], data_bytes: usize) -> Result<(), NotAnRpm> {
     let mut taken = 0_usize;
-    for entry in index.chunks_exact(ENTRY_BYTES) {
+    for entry in index.as_chunks::<ENTRY_BYTES>().0 {
         let [_tag, kind, offset, count] = words(entry).ok_or(NotAnRpm::Malformed)?;
         let bytes = (count as usize).saturating_mul(item_bytes_min(kind)?);
         if (offset as usize).saturating_add(bytes) > data_bytes {
@@ -128,6 +129,6 @@ fn item_bytes_min(kind: u32) -> Result<usize, NotAnRpm> {
 }
 
 pub(super) fn words(bytes: &[u8]) -> Option<[u32; 4]> {
-    let mut words = bytes.chunks_exact(4).filter_map(|word| Some(u32::from_be_bytes(word.try_into().ok()?)));
+    let mut words = bytes.as_chunks().0.iter().copied().map(u32::from_be_bytes);
     Some([words.next()?, words.next()?, words.next()?, words.next()?])
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use gossamer_events::Sequence;
 use rusqlite::config::DbConfig;
-use rusqlite::types::{ToSqlOutput, ValueRef as Stored};
+use rusqlite::types::{Assign, ValueRef as Stored};
 use rusqlite::{OpenFlags, Row, Rows, ToSql, params_from_iter};
 use time::OffsetDateTime;
 
@@ -198,12 +198,13 @@ fn value(stored: Stored<'_>) -> Result<ValueRef<'_>> {
 // === impl ToSql ===
 
 impl ToSql for ValueRef<'_> {
-    fn to_sql(&self) -> rusqlite::Result<ToSqlOutput<'_>> {
-        Ok(ToSqlOutput::Borrowed(match self {
+    fn to_sql(&self, assign: Assign) -> rusqlite::Result<()> {
+        let stored = match self {
             Self::Null => Stored::Null,
             Self::Integer(value) => Stored::Integer(*value),
             Self::Text(text) => Stored::Text(text.as_bytes()),
             Self::Blob(bytes) => Stored::Blob(bytes),
-        }))
+        };
+        stored.to_sql(assign)
     }
 }

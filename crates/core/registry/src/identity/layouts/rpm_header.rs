@@ -54,7 +54,7 @@ impl Header {
         let index_bytes = (entries as usize).checked_mul(ENTRY_BYTES)?;
         let (index, data) = main.get(INTRODUCTION_BYTES..)?.split_at_checked(index_bytes)?;
         let offset = |wanted: u32| {
-            let mut entries = index.chunks_exact(ENTRY_BYTES).filter_map(words);
+            let mut entries = index.as_chunks::<ENTRY_BYTES>().0.iter().filter_map(|entry| words(entry));
             entries.find(|[tag, ..]| *tag == wanted).map(|[_, _, offset, _]| offset)
         };
         let value = |tag: u32| Some(data.get(offset(tag)? as usize..).unwrap_or_default());
@@ -90,7 +90,7 @@ fn word(bytes: &[u8]) -> Option<u32> {
 }
 
 fn words(bytes: &[u8]) -> Option<[u32; 4]> {
-    let mut words = bytes.chunks_exact(4).filter_map(word);
+    let mut words = bytes.as_chunks().0.iter().copied().map(u32::from_be_bytes);
     Some([words.next()?, words.next()?, words.next()?, words.next()?])
 }
 

@@ -75,7 +75,7 @@ async fn push_until_killed() {
     let Some(directory) = std::env::var_os(DIRECTORY) else { return };
     let mut fixture = Fixture::new().await;
     fixture.registry = Config::new(&directory).open().await.unwrap();
-    for number in 0_u64.. {
+    for number in 0..u64::MAX {
         let layer = number.to_string().repeat(50_000);
         let stored = fixture.image("a", &format!("v{number}"), layer.as_bytes()).await;
         let (repository, algorithm) = (name("a"), gossamer_oci::Algorithm::Sha256);

@@ -89,9 +89,7 @@ async fn the_header_keeps_its_form_and_names_any_user() {
     let golden =
         "repository=artifacts%2Fp%2Fa&scope=push+create+update&user=user%2Fann&group=dev&group=a%26b";
     let ann = with_token(user("ann", &["dev".to_owned(), "a&b".to_owned()]), "repository:artifacts/p/a:push");
-    let released = Delegation { purpose: None, ..about_a(&ann) };
-    assert_eq!(released.encode(&access), golden);
-    assert_eq!(Delegation::decode(&access, format!("{golden}&later=1").as_bytes()), Some(released));
+    assert_eq!(Delegation::decode(&access, format!("{golden}&later=1").as_bytes()), Some(about_a(&ann)));
     for (method, path, word) in [
         (Method::GET, "a/file", "download"),
         (Method::GET, "api/v1/repository/sync", "other"),

@@ -82,7 +82,6 @@ impl SignedIn {
         suspends
     }
 
-    /// Older cores, too, refuse a user whose confirmation is too old.
     pub(super) fn suspend(&mut self) {
         self.confirmed = 0;
     }

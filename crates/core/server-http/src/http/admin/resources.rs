@@ -18,7 +18,6 @@ use serde_json::{Value, json};
 use super::access_tokens;
 use super::formats::Formats;
 use super::input::{BodyOf, QueryOf, body, query};
-use super::sources::Sources;
 use crate::activity::Activity;
 use crate::http::handler::boxed;
 use crate::http::logs::{self, Actor, Change};
@@ -148,7 +147,7 @@ async fn export(
     if query(asked)?.stamp {
         stamp = Some(resources.stamp(&*activity).await.map_err(|error| problem(&by, error))?);
     }
-    let sources = if stamp.is_some() { formats.exported_sources(&by).await? } else { Sources::new() };
+    let sources = formats.exported_sources(&by).await?;
     let client = formats.client(by.clone());
     let mut exported = resources.export(&client, stamp).await.map_err(|error| problem(&by, error))?;
     if !sources.is_empty()

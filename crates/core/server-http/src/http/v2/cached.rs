@@ -123,7 +123,7 @@ async fn fetch(call: &Call<'_>, proxied: &Proxied, digest: &Digest) -> Result<Op
     // default towards a server, one without a length would look whole.
     let offset = |size: Option<u64>| match size.map(|size| wanted(call.headers(), &etag, size)) {
         Some(Wanted::Whole) => Some(0),
-        Some(Wanted::Part(part)) => Some(part.start).filter(|_| Some(part.end) == size),
+        Some(Wanted::Part(part)) => (Some(part.end) == size).then_some(part.start),
         Some(Wanted::Mismatch | Wanted::Nothing | Wanted::Unsatisfiable) => None,
         None => (call.parts.version > Version::HTTP_10 && !call.headers().contains_key(RANGE)).then_some(0),
     };

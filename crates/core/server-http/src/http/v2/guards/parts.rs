@@ -93,7 +93,7 @@ async fn require_configure(call: &Call<'_>, put: &PutManifest) -> Result<(), Fai
         return Ok(());
     };
     // A snapshot gets the options of its source, and no upstream.
-    if call.delegated.is_some_and(|delegated| delegated.purpose() == Some(Purpose::Snapshot)) {
+    if call.delegated.is_some_and(|delegated| delegated.purpose() == Purpose::Snapshot) {
         return Ok(());
     }
     let Some(tag) =

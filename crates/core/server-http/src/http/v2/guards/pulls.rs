@@ -112,7 +112,7 @@ pub(in crate::http::v2) async fn blob(
 ) -> Result<(), Failure> {
     let is_head = call.method() == Method::HEAD;
     if Admission::for_pulls(call.parts, call.user()).is_none()
-        || call.delegated.is_some_and(|delegated| is_head || delegated.purpose() != Some(Purpose::Download))
+        || call.delegated.is_some_and(|delegated| is_head || delegated.purpose() != Purpose::Download)
         || (is_head && may_write(call, repository).await)
     {
         return Ok(());

@@ -62,9 +62,7 @@ pub(super) fn is_for_snapshot(call: &Call<'_>, snapshot: &RepositoryName) -> boo
     if snapshot.plugin().is_none() {
         return call.parts.extensions.get::<OfImages>().is_some();
     }
-    // An older core does not tell what it has forwarded.
-    call.delegated
-        .is_some_and(|delegated| delegated.purpose().is_none_or(|purpose| purpose == Purpose::Snapshot))
+    call.delegated.is_some_and(|delegated| delegated.purpose() == Purpose::Snapshot)
 }
 
 pub(in crate::http::v2) async fn is_snapshot(

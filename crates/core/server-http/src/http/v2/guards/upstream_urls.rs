@@ -69,7 +69,7 @@ pub(in crate::http::v2) async fn check_snapshot(
     call: &Call<'_>,
     stored: &RepositoryName,
 ) -> Result<(), Box<Missing>> {
-    let snapshot = call.delegated.filter(|delegated| delegated.purpose() == Some(Purpose::Snapshot));
+    let snapshot = call.delegated.filter(|delegated| delegated.purpose() == Purpose::Snapshot);
     let Some(snapshot) = snapshot else { return Ok(()) };
     let Some(source) = part(call, stored).filter(|part| part.repository != *snapshot.repository()) else {
         return Ok(());
