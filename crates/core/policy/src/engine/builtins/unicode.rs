@@ -1,12 +1,8 @@
-//! Unicode as OPA knows it: the version of Go's tables, and case mappings of one character to one.
+//! Unicode as OPA knows it: classes of characters, and case mappings of one character to one.
 
 use std::sync::LazyLock;
 
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
-
-/// The characters of Go's version of Unicode. Newer ones have no properties there.
-pub(super) static KNOWN: LazyLock<ClassUnicode> =
-    LazyLock::new(|| parsed(r"\p{Age=15.0}").unwrap_or_else(ClassUnicode::empty));
 
 static PRINTABLE: LazyLock<ClassUnicode> =
     LazyLock::new(|| class(r"[\pL\pM\pN\pP\pS ]").unwrap_or_else(ClassUnicode::empty));
@@ -14,14 +10,8 @@ static LETTERS: LazyLock<ClassUnicode> = LazyLock::new(|| class(r"\pL").unwrap_o
 static DIGITS: LazyLock<ClassUnicode> =
     LazyLock::new(|| class(r"\p{Nd}").unwrap_or_else(ClassUnicode::empty));
 
-/// The known characters of a class in the syntax of `regex_syntax`.
+/// A class in the syntax of `regex_syntax`.
 pub(super) fn class(expression: &str) -> Option<ClassUnicode> {
-    let mut class = parsed(expression)?;
-    class.intersect(&KNOWN);
-    Some(class)
-}
-
-fn parsed(expression: &str) -> Option<ClassUnicode> {
     let kind = regex_syntax::parse(expression).ok()?.into_kind();
     if let HirKind::Literal(literal) = &kind {
         return Some(of(std::str::from_utf8(&literal.0).ok()?.chars()));
@@ -66,7 +56,7 @@ pub(super) fn upper(c: char) -> char {
 
 fn mapped(c: char, mut mapping: impl Iterator<Item = char>) -> char {
     match (mapping.next(), mapping.next()) {
-        (Some(other), None) if c.is_ascii() || (has(&KNOWN, c) && has(&KNOWN, other)) => other,
+        (Some(other), None) => other,
         _ => c,
     }
 }

@@ -22,16 +22,22 @@ const POSIX: [(&str, &str); 14] = [
     ("xdigit", "09AFaf"),
 ];
 
-/// The scripts that Go finds by name: those of one word. `regex_syntax` knows abbreviations too, which Go refuses.
-const SCRIPTS: &str = "adlam ahom arabic armenian avestan balinese bamum batak bengali bhaiksuki bopomofo brahmi \
-    braille buginese buhid carian chakma cham cherokee chorasmian common coptic cuneiform cypriot cyrillic deseret \
-    devanagari dogra duployan elbasan elymaic ethiopic georgian glagolitic gothic grantha greek gujarati gurmukhi han \
-    hangul hanunoo hatran hebrew hiragana inherited javanese kaithi kannada katakana kawi kharoshthi khmer khojki \
-    khudawadi lao latin lepcha limbu lisu lycian lydian mahajani makasar malayalam mandaic manichaean marchen \
-    medefaidrin miao modi mongolian mro multani myanmar nabataean nandinagari newa nko nushu ogham oriya osage osmanya \
-    palmyrene phoenician rejang runic samaritan saurashtra sharada shavian siddham sinhala sogdian soyombo sundanese \
-    syriac tagalog tagbanwa takri tamil tangsa tangut telugu thaana thai tibetan tifinagh tirhuta toto ugaritic vai \
-    vithkuqi wancho yezidi yi";
+/// The scripts that Go finds by name. `regex_syntax` knows abbreviations too, which Go refuses.
+const SCRIPTS: &str = "adlam ahom anatolianhieroglyphs arabic armenian avestan balinese bamum bassavah batak bengali \
+    beriaerfe bhaiksuki bopomofo brahmi braille buginese buhid canadianaboriginal carian caucasianalbanian chakma \
+    cham cherokee chorasmian common coptic cuneiform cypriot cyprominoan cyrillic deseret devanagari divesakuru \
+    dogra duployan egyptianhieroglyphs elbasan elymaic ethiopic garay georgian glagolitic gothic grantha greek \
+    gujarati gunjalagondi gurmukhi gurungkhema han hangul hanifirohingya hanunoo hatran hebrew hiragana \
+    imperialaramaic inherited inscriptionalpahlavi inscriptionalparthian javanese kaithi kannada katakana kawi \
+    kayahli kharoshthi khitansmallscript khmer khojki khudawadi kiratrai lao latin lepcha limbu lineara linearb lisu \
+    lycian lydian mahajani makasar malayalam mandaic manichaean marchen masaramgondi medefaidrin meeteimayek \
+    mendekikakui meroiticcursive meroitichieroglyphs miao modi mongolian mro multani myanmar nabataean nagmundari \
+    nandinagari newtailue newa nko nushu nyiakengpuachuehmong ogham olchiki olonal oldhungarian olditalic \
+    oldnortharabian oldpermic oldpersian oldsogdian oldsoutharabian oldturkic olduyghur oriya osage osmanya \
+    pahawhhmong palmyrene paucinhau phagspa phoenician psalterpahlavi rejang runic samaritan saurashtra sharada \
+    shavian siddham sidetic signwriting sinhala sogdian sorasompeng soyombo sundanese sunuwar sylotinagri syriac \
+    tagalog tagbanwa taile taitham taiviet taiyo takri tamil tangsa tangut telugu thaana thai tibetan tifinagh \
+    tirhuta todhri tolongsiki toto tulutigalari ugaritic vai vithkuqi wancho warangciti yezidi yi zanabazarsquare";
 
 pub(super) struct Reader<'a> {
     pub(super) rest: &'a str,
@@ -47,14 +53,8 @@ pub(super) fn range(low: u32, high: u32, ignore_case: bool) -> ClassUnicode {
 }
 
 fn finish(mut class: ClassUnicode, ignore_case: bool, negated: bool) -> ClassUnicode {
-    if ignore_case && class.is_ascii() {
+    if ignore_case {
         class.case_fold_simple();
-    } else if ignore_case {
-        let mut folded = class.clone();
-        folded.intersect(&unicode::KNOWN);
-        folded.case_fold_simple();
-        folded.intersect(&unicode::KNOWN);
-        class.union(&folded);
     }
     if negated {
         class.negate();
@@ -70,13 +70,10 @@ fn ascii(pairs: &str) -> ClassUnicode {
 /// A general category or a script. Case, spaces, hyphens and underscores do not matter in its name.
 fn property(name: &str) -> Option<ClassUnicode> {
     let name = name.replace(['_', '-', ' '], "").to_ascii_lowercase();
-    let unassigned = |also: &str| Some(finish(unicode::class(&format!("[^{also}]"))?, false, true));
     match name.as_str() {
         "any" => Some(range(0, char::MAX.into(), false)),
         "ascii" => Some(ascii("\0\x7f")),
         "cs" | "surrogate" => Some(ClassUnicode::empty()),
-        "cn" | "unassigned" => unassigned(r"\p{Cn}"),
-        "c" | "other" => unassigned(r"\pC"),
         _ if SCRIPTS.split(' ').any(|script| script == name) => unicode::class(&format!(r"\p{{sc={name}}}")),
         _ if name.starts_with("is") || !name.bytes().all(|byte| byte.is_ascii_alphabetic()) => None,
         _ => unicode::class(&format!(r"\p{{gc={name}}}")),

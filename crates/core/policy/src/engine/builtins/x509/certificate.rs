@@ -101,6 +101,7 @@ fn envelope(whole: Element<'_>) -> Outcome<(Element<'_>, Element<'_>, Fields)> {
     let (signed, algorithm, signature) = (parts.any()?, parts.any()?, parts.next(BITS)?.aligned_bits()?);
     let mut fields = vec![
         ("Raw", bytes(whole.raw)),
+        ("RawSignatureAlgorithm", bytes(algorithm.raw)),
         ("Signature", bytes(&signature)),
         ("SignatureAlgorithm", signature_algorithm(algorithm)?.into()),
     ];
