@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
+use tonic::transport::Endpoint;
 
 use super::Plugin;
 use crate::process::describe;
@@ -33,9 +34,12 @@ impl Plugin {
     /// Asks the plugin to exit, gives it two seconds, and then kills it and what it started. Its sockets are removed.
     pub async fn stop(mut self) -> Stopped {
         self.broker.close().await;
+        // Dropping the channel closes the connection, for which a plugin in Python waits before it exits.
+        let channel =
+            std::mem::replace(&mut self.channel, Endpoint::from_static("http://unused").connect_lazy());
         let asked = timeout(GRACE, async {
             // Go plugins exit inside the call, so its result means nothing.
-            let _ = GrpcControllerClient::new(self.channel.clone()).shutdown(Empty {}).await;
+            let _ = GrpcControllerClient::new(channel).shutdown(Empty {}).await;
             self.process.exited().await
         });
         let stopped = match asked.await {
