@@ -148,7 +148,8 @@ impl Site {
 
     /// Writes `ca.crt` and `ca.key` as openssl makes them, and `admin.token`.
     pub fn write_secrets(&self, host: &str) {
-        self.run(host, "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 -subj /CN=gossamer -keyout ca.key -out ca.crt");
+        self.run(host, "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 -subj /CN=gossamer \
+            -addext keyUsage=digitalSignature,keyCertSign,cRLSign -keyout ca.key -out ca.crt");
         self.run(host, "openssl rand -hex 32 >admin.token");
     }
 

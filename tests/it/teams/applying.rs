@@ -133,7 +133,8 @@ fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
         ),
         ("TeamResource", "bindings members name quota_bytes repositories revision source"),
         ("RuleResource", "actions name principals repositories revision source"),
-        ("RepositoryResource", "keep name readers revision settings source upstream"),
+        // A file that is older than a `logins` undoes a change, about which `apply` asks.
+        ("RepositoryResource", "keep logins name readers revision settings source upstream"),
         (
             "WebhookResource",
             // `seal_url` has the rule for `secret_url`.

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use gossamer_test_stores::packages;
 use serde_json::json;
 
 use super::advisories::{Case, assert_guarded, or_request};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
-use super::{World, blocks};
+use super::{URL, World, blocks};
 
 const TEAM: &str = "/artifacts/cargo/shop";
 const MIRROR: &str = "sparse+https://mirror.example.org/index/";
@@ -112,13 +113,14 @@ fn own_crates_are_published_built_found_and_yanked(world: &World) {
     assert_eq!(world.sh("cargo owner --registry shop --list acme-text"), "");
     world.refuses("cargo owner --registry shop --add bob acme-text", "crates have no owners here");
 
-    for (name, version, cause) in [
-        ("acme-parser", "2.0.0", "another spelling of the crate Acme_Parser"),
-        ("Acme_Parser", "1.0.0+b", "differs only in its build metadata"),
-        ("Acme_Parser", "1.0.0+a", "status 409"),
-    ] {
-        source(world, name, version, "");
-        world.refuses(&publish(&format!("{name}-{version}")), cause);
+    source(world, "acme-parser", "2.0.0", "");
+    world.refuses(&publish("acme-parser-2.0.0"), "another spelling of the crate Acme_Parser");
+    // cargo finds these in the index, and does not send them.
+    for (version, cause) in [("1.0.0+b", "differs only in its build metadata"), ("1.0.0+a", "error: 409")] {
+        let archive = packages::crate_archive("Acme_Parser", version, "other content");
+        world.write("body", packages::cargo_publish("Acme_Parser", version, &archive));
+        let upload = format!("curl -sS --fail-with-body -u x:$TOKEN -T body {URL}{TEAM}/api/v1/crates/new");
+        world.refuses(&upload, cause);
     }
     world.sh("gossamer repo promote cargo/shop cargo/live acme_parser; gossamer repo snapshot cargo/live cargo/frozen");
     let lines =
