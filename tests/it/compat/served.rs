@@ -85,6 +85,38 @@ fn a_directory_of_0_4_0_is_served_whole() {
 }
 
 #[test]
+fn a_start_on_a_backup_from_before_the_upgrade_loses_no_rule() {
+    let Some(site) = unpack() else { return };
+    upgrade(&site);
+    let start = || {
+        let _core = site.start("host", "core.log", ". ./env; exec gossamer core --config depot/core.toml");
+        site.eventually("gossamer rule list");
+        site.sh("gossamer rule list --output json | jq -r '[.rules[].name] | join(\" \")'")
+    };
+    let rules = start();
+    site.sh("rm -r depot/data/core/registry");
+    let said = site.sh("gossamer restore backup --config depot/core.toml --age-key backup.key");
+    assert!(said.contains("run `gossamer upgrade depot/core.toml` again"), "{said}");
+    assert!(!start().contains("admins"));
+
+    site.sh("for copy in depot/*.before-upgrade; do mv $copy ${copy%.before-upgrade}; done");
+    upgrade(&site);
+    assert_eq!(start(), rules);
+}
+
+#[test]
+fn an_export_after_the_upgrade_changes_nothing() {
+    let Some(site) = unpack() else { return };
+    site.sh(r#"cp depot/core.toml old; { sed '/registry.collection.rules/,$d' old
+        printf '[[caches]]\nprefix = "npm/hub"\nurl = "http://127.0.0.1:1"\n'; } >depot/core.toml
+        gossamer upgrade depot"#);
+    let _serve = serve(&site);
+    site.sh("gossamer repo keep 'images:**' 100 --yes; gossamer repo show npm/hub | grep 127.0.0.1:1");
+    let plan = "gossamer export | gossamer apply -f - --prune --dry-run --output json | jq -c .changes";
+    assert_eq!(site.sh(plan).trim(), "[]");
+}
+
+#[test]
 fn the_encrypted_backup_of_0_4_0_brings_the_whole_directory_back() {
     let Some(site) = unpack() else { return };
     site.sh("rm -r depot; gossamer verify backup");

@@ -110,4 +110,13 @@ fn each_destination_has_its_own_upstream_and_options() {
     let replaced = set("--upstream $from/next --destination x --option exclusions=a");
     assert_eq!(replaced, "- base - next two two");
     assert_eq!(set("--no-upstream --destination x"), "- base - - two two");
+
+    let with_login = |user: &str, destination: &str| {
+        format!(
+            "echo secret | gossamer repo set mirror/os --upstream rsync://mirror.example.org/pub/one --destination {destination} \
+             --upstream-user {user} --upstream-password-file -"
+        )
+    };
+    world.sh(&with_login("ann", "x"));
+    world.refuses(&with_login("bob", "z"), "logs in to that server as ann");
 }

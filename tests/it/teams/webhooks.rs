@@ -127,6 +127,10 @@ async fn flags_set_the_limits_and_the_attempts_of_a_webhook() {
     let received = receiver.received();
     assert_eq!(received.len(), 2);
     assert!(received[0].json()["data"]["manifest"].is_null());
+
+    admin.run("webhook set ci --unset attempts-max");
+    let retry = &mesh.api("/api/v1/webhooks/ci").await["retry"];
+    assert!(retry["attempts_max"].is_null() && retry["backoff_max_ms"] == 2_000, "{retry}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -78,6 +78,6 @@ pub(crate) struct WebhookSet {
     #[arg(long)]
     pub backfill: bool,
     /// Settings that get their defaults again.
-    #[arg(long, value_delimiter = ',', value_parser = ["repositories", "media-types", "allow", "authority"])]
+    #[arg(long, value_delimiter = ',', value_parser = ["repositories", "media-types", "allow", "authority", "attempts-max"])]
     pub unset: Vec<String>,
 }

@@ -1,5 +1,6 @@
 //! `gossamer export` and `apply`: the resources of a registry as a file.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 use std::path::Path;
 
@@ -34,10 +35,14 @@ pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
     // Leaving out what this program does not know would have `apply` remove it.
     let mut resources: Resources =
         serde_json::from_value(exported).context("the core is newer than this program")?;
+    let all: BTreeSet<_> = resources.repositories.iter().map(|repository| repository.name.clone()).collect();
     for repository in &mut resources.repositories {
         // The short form of `artifacts/npm/shop/**` would name one repository.
         repository.name = if repository.name.contains('*') {
             names::literal(&repository.name, &stored)
+        } else if all.contains(names::short(&repository.name)) {
+            // The short form names the settings of images.
+            continue;
         } else {
             names::short(&repository.name).to_owned()
         };

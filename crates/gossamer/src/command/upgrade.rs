@@ -35,7 +35,7 @@ pub(super) async fn run(Upgrade { path, dry_run }: Upgrade, output: Output) -> a
         .collect();
     let stored =
         if dry_run { settings.plan_upgrade(&environments) } else { settings.upgrade(&environments).await };
-    let mut report = stored.map_err(with_advice)?;
+    let mut report = stored.map_err(|error| with_advice(error, dry_run))?;
     report.notes.extend(notes);
     if dry_run && environments.values().any(|it| it.netrc.is_some() || it.certificates.is_some()) {
         report
@@ -75,8 +75,12 @@ fn edit_of_core(file: &Path, settings: &Settings) -> anyhow::Result<Edit> {
     })
 }
 
-fn with_advice(error: UpgradeError) -> anyhow::Error {
-    let advice = "No file was changed, but the catalog may be migrated. Stop the registry, mend the cause, and run the command again as root or as the core's user.";
+fn with_advice(error: UpgradeError, is_dry_run: bool) -> anyhow::Error {
+    let advice = if is_dry_run {
+        "Nothing was changed."
+    } else {
+        "No file was changed, but the catalog may be migrated. Stop the registry, mend the cause, and run the command again as root or as the core's user."
+    };
     anyhow::Error::new(error).context(Failure::new(Class::Failed, "cannot upgrade").advise(advice))
 }
 

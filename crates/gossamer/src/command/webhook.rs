@@ -47,6 +47,8 @@ async fn set(api: &Api, wanted: &WebhookSet) -> anyhow::Result<Answer<Fields>> {
         }
         fields.retain(|key, _| !wanted.unset.contains(&key.replace('_', "-")));
         let mut retry = fields.get("retry").and_then(Value::as_object).cloned().unwrap_or_default();
+        retry.retain(|key, _| !wanted.unset.contains(&key.replace('_', "-")));
+        fields.remove("retry");
         retry.extend(given.get("retry").and_then(Value::as_object).cloned().unwrap_or_default());
         fields.extend(given.clone());
         fields.extend((!retry.is_empty()).then(|| ("retry".to_owned(), retry.into())));
@@ -97,7 +99,10 @@ async fn given(api: &Api, wanted: &WebhookSet) -> anyhow::Result<Fields> {
     ];
     let given = without_nulls(all);
     for flag in &wanted.unset {
-        ensure!(!given.contains_key(&flag.replace('-', "_")), "give --{flag} or --unset {flag}, not both");
+        let key = flag.replace('-', "_");
+        let is_given =
+            given.contains_key(&key) || given.get("retry").is_some_and(|retry| retry.get(&key).is_some());
+        ensure!(!is_given, "give --{flag} or --unset {flag}, not both");
     }
     Ok(given)
 }

@@ -37,27 +37,47 @@ pub struct Withdrawals {
     directory: PathBuf,
 }
 
+/// The kind, name, revision and record of a resource.
+type Row = (String, String, u64, String);
+
 /// Its JSON is a stored format.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Latest {
     /// The newest revision that the core has seen, also of a resource that is deleted since.
     newest: u64,
-    /// Each with its kind, name, revision and record.
-    rows: Vec<(String, String, u64, String)>,
+    rows: Vec<Row>,
     /// The deleted resources as `KIND/NAME`, the latest last, each with the last revision that it had.
     #[serde(default)]
     deleted: Vec<(String, u64)>,
+    /// The rules and webhooks that a restore has lost. Nobody has deleted them, so an upgrade may store them again.
+    #[serde(default)]
+    lost: Vec<Row>,
 }
 
 impl Latest {
-    /// The deleted resources, once these `rows` have taken the place of its own.
-    fn deleted_by(self, rows: &[(String, String, u64, String)]) -> Vec<(String, u64)> {
+    /// Once these `rows` have taken the place of its own.
+    fn followed_by(mut self, newest: u64, rows: Vec<Row>) -> Self {
         let present: BTreeSet<_> = rows.iter().map(|(kind, name, ..)| undone::item(kind, name)).collect();
+        self.lost.retain(|(kind, name, ..)| !present.contains(&undone::item(kind, name)));
         let earlier =
             self.rows.into_iter().map(|(kind, name, revision, _)| (undone::item(&kind, &name), revision));
         let mut deleted: Vec<_> =
             self.deleted.into_iter().chain(earlier).filter(|(item, _)| !present.contains(item)).collect();
-        deleted.split_off(deleted.len().saturating_sub(DELETED_MAX))
+        let deleted = deleted.split_off(deleted.len().saturating_sub(DELETED_MAX));
+        Self { newest, rows, deleted, lost: self.lost }
+    }
+
+    /// Notes what a restored catalog with the resources `present` is too old to have.
+    fn note_lost(&mut self, present: &State) {
+        for row @ (kind, name, revision, _) in &self.rows {
+            let is_carried = [Kind::Rule, Kind::Webhook].into_iter().find(|carried| carried.word() == kind);
+            if is_carried.is_some_and(|kind| present.entry(kind, name).is_none())
+                && *revision > present.version.newest()
+                && !self.lost.contains(row)
+            {
+                self.lost.push(row.clone());
+            }
+        }
     }
 }
 
@@ -87,8 +107,12 @@ impl Withdrawals {
 
     /// The latest resources that a core has recorded, and the deleted ones as `KIND/NAME`. Blocks.
     pub(super) fn latest(&self, registry: &Registry) -> io::Result<(State, BTreeSet<String>)> {
-        let Some(Latest { rows, deleted, .. }) = self.read(registry)? else { return Ok(Default::default()) };
-        Ok((state_of(rows), deleted.into_iter().map(|(item, _)| item).collect()))
+        let Latest { rows, deleted, lost, .. } = self.read(registry)?.unwrap_or_default();
+        let mut deleted: BTreeSet<_> = deleted.into_iter().map(|(item, _)| item).collect();
+        for (kind, name, ..) in &lost {
+            deleted.remove(&undone::item(kind, name));
+        }
+        Ok((state_of([lost, rows].concat()), deleted))
     }
 
     /// Blocks.
@@ -97,26 +121,24 @@ impl Withdrawals {
         let rows = rows.iter().filter(|row| KINDS.iter().any(|kind| kind.word() == row.kind)).cloned();
         let rows: Vec<_> =
             rows.map(|ResourceRow { kind, name, revision, record }| (kind, name, revision, record)).collect();
-        let deleted =
-            self.read(registry).ok().flatten().map(|earlier| earlier.deleted_by(&rows)).unwrap_or_default();
+        let earlier = self.read(registry).ok().flatten().unwrap_or_default();
+        self.write(registry, &earlier.followed_by(newest, rows))
+    }
+
+    fn write(&self, registry: &Registry, latest: &Latest) -> io::Result<()> {
         fs::create_dir_all(&self.directory)?;
-        gossamer_disk::replace(
-            &self.file(registry),
-            &serde_json::to_vec(&Latest { newest, rows, deleted })?,
-            Readers::Owner,
-        )
+        gossamer_disk::replace(&self.file(registry), &serde_json::to_vec(latest)?, Readers::Owner)
     }
 
     /// Withdraws again what the catalog has got back. Returns what that concerns, or None if there is no record of this
     /// registry. It blocks while it reads one file.
     pub async fn apply(&self, registry: &Registry) -> Result<Option<Vec<String>>, Error> {
         let owners = self.revocations().apply(registry).await?;
-        let Some(Latest { newest, rows, deleted }) =
-            self.read(registry).map_err(gossamer_registry::Error::from)?
-        else {
+        let Some(mut record) = self.read(registry).map_err(gossamer_registry::Error::from)? else {
             return Ok(None);
         };
-        let latest = state_of(rows);
+        let newest = record.newest;
+        let latest = state_of(record.rows.clone());
         let saved = fs::metadata(self.file(registry)).and_then(|file| file.modified());
         let until = saved.map_err(gossamer_registry::Error::from)?.into();
         for _ in 0..ATTEMPTS_MAX {
@@ -129,7 +151,7 @@ impl Withdrawals {
             let is_current = narrowed.is_empty() && version.newest() >= newest;
             let items =
                 gone_back(&present, &latest, newest).map(|(kind, name)| undone::item(kind.word(), name));
-            let came_and_went = deleted.iter().filter(|(_, revision)| *revision > version.newest());
+            let came_and_went = record.deleted.iter().filter(|(_, revision)| *revision > version.newest());
             let items = items.chain(came_and_went.map(|(item, _)| item.clone()));
             if !is_current {
                 registry.mark_all_restored().await?;
@@ -137,6 +159,11 @@ impl Withdrawals {
             let mut change = as_change(&present, version, narrowed, newest);
             change.history.push(Lost { until, items: items.collect() }.entry());
             if is_current || registry.change_resources(change).await? {
+                let lost = record.lost.len();
+                record.note_lost(&present);
+                if record.lost.len() > lost {
+                    self.write(registry, &record).map_err(gossamer_registry::Error::from)?;
+                }
                 concerned.extend(
                     BTreeSet::from_iter(owners).iter().map(|owner| format!("tokens and sessions of {owner}")),
                 );
@@ -147,7 +174,7 @@ impl Withdrawals {
     }
 }
 
-fn state_of(rows: Vec<(String, String, u64, String)>) -> State {
+fn state_of(rows: Vec<Row>) -> State {
     let rows =
         rows.into_iter().map(|(kind, name, revision, record)| ResourceRow { kind, name, revision, record });
     State::read(rows.collect())

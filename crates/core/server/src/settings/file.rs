@@ -54,7 +54,8 @@ pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, toml::de::Erro
 
 /// An error quotes its line, which may hold a password or a key. Keeps the length, so that positions still fit.
 fn without_secrets(line: &str) -> String {
-    let may_be_secret = ["@", "password", "secret", "_key", "token"].iter().any(|word| line.contains(word));
+    let may_be_secret =
+        ["@", "://", "password", "secret", "_key", "token"].iter().any(|word| line.contains(word));
     let (shown, hidden) =
         line.split_at(line.find(['"', '\'']).filter(|_| may_be_secret).unwrap_or(line.len()));
     shown.to_owned() + &"*".repeat(hidden.len())

@@ -54,6 +54,8 @@ fn an_error_names_the_key_and_its_line() {
 fn an_error_quotes_no_secret() {
     let error = with("registry.postgres = { url = 'postgresql://ann:hunter2@db/a', typo = 1 }").unwrap_err();
     assert!(error.contains("`typo`") && !error.contains("hunter2"), "{error}");
+    let error = with("[[webhooks]]\nurl = 'https://chat.test/hunter2").unwrap_err();
+    assert!(error.contains("line 4") && !error.contains("hunter2"), "{error}");
 }
 
 #[test]

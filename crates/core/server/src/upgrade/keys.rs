@@ -17,6 +17,12 @@ pub(super) fn carried(removed: &Removed) -> Result<Carried, UpgradeError> {
         accounts.iter().flatten().any(|account| is_as_init_wrote_it(access, account));
     let mut rules: Vec<_> =
         access.rules.iter().flatten().zip(1..).map(|(written, number)| rule(written, number)).collect();
+    // In a file, a pattern with a slash before it has matched nothing. `apply` would give it a meaning.
+    rules.retain_mut(|rule| {
+        let had_none = rule.repositories.is_empty();
+        rule.repositories.retain(|pattern| !pattern.starts_with('/'));
+        had_none || !rule.repositories.is_empty()
+    });
     if access.anonymous_pull == Some(true) {
         let mut public = api::RuleResource::default();
         public.name = "public".to_owned();

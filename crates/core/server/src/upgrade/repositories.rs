@@ -81,6 +81,13 @@ pub(super) async fn add_to(
             ));
         }
     }
+    if !carried.logins.is_empty() {
+        notes.push(
+            "a login now goes only to the scheme, host and port that it is stored for. If an upstream redirects to another \
+             that needs it too, add it with `gossamer repo set --login-for`"
+                .to_owned(),
+        );
+    }
     notes.extend(ProcessLogins::unused(logins.values()).into_iter().map(|login| {
         format!("no repository has got {login}. If one needs it, give it with `gossamer repo set`, for a redirect with --login-for")
     }));

@@ -262,6 +262,13 @@ fn print_text(Report { restore, configuration, identity, access }: &Report, conf
     for file in restore.kept.iter().chain(configuration.iter().flat_map(|it| &it.kept)) {
         println!("Kept {}, which differs from the file in the restore point.", file.display());
     }
+    if configuration.as_ref().is_some_and(|it| it.lacks_carried_keys) {
+        println!(
+            "The restore point is from before the upgrade, when users, rules, caches and webhooks were in files. Before you \
+             start the registry, put each *.before-upgrade back, and run `gossamer upgrade {}` again.",
+            config.display()
+        );
+    }
     if restore.lacks_root_key {
         println!("{NO_ROOT_KEY} Start or restore the first core of the mesh, which holds it.");
     }

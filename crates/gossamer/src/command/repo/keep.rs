@@ -32,7 +32,7 @@ enum Keeper<'a> {
 /// Returns the answer, and its text.
 pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value, String)> {
     let given = options.repository.trim_matches('/');
-    let (name, keeper) = if given.starts_with("team:") || given == gossamer_guards::ALL_IMAGES {
+    let (name, keeper) = if given.starts_with("team:") {
         (given.to_owned(), Keeper::Wide(api, given.to_owned()))
     } else if given.contains('*') {
         (given.to_owned(), Keeper::Wide(api, pattern_of(api, &options.repository).await?))
@@ -88,7 +88,7 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
 
 /// The stored form of a pattern. With a slash before it, it is for images even if it begins like a format.
 pub(in crate::command) async fn pattern_of(api: &Api, given: &str) -> anyhow::Result<String> {
-    if given.starts_with('/') {
+    if given.starts_with('/') || given == gossamer_guards::ALL_IMAGES {
         return Ok(given.trim_matches('/').to_owned());
     }
     crate::command::guard::name_of(api, given).await

@@ -3,14 +3,35 @@
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 
+use super::resource::is_same_origin;
 use super::settings::changed_options;
 use crate::cli::RepoSet;
+use crate::command::answer::{items, text};
 use crate::command::resource::Fields;
 
 const MORE: &str = "more_upstreams";
 
 /// The options that belong to one upstream.
 const OF_SOURCE: [&str; 2] = ["http_url", "exclusions"];
+
+/// A server has one login, so that of a further upstream would replace what the others there depend on.
+pub(super) fn refuse_second_login(resource: &Fields, change: &RepoSet) -> anyhow::Result<()> {
+    let (Some(_), Some(url), Some(user)) =
+        (&change.destination, &change.upstream, &change.access.upstream_user)
+    else {
+        return Ok(());
+    };
+    let resource = json!(resource);
+    for server in resource.get("upstream").into_iter().chain(items(&resource, "logins")) {
+        let present = text(server, "username");
+        ensure!(
+            present.is_empty() || present == *user || !is_same_origin(&text(server, "url"), url),
+            "this repository logs in to that server as {present}, and has one login for each server. Use another \
+             repository, or first change the login of all its upstreams there with --login-for"
+        );
+    }
+    Ok(())
+}
 
 /// Applies what the command says about a further upstream to the resource. Returns the rest of the command.
 pub(super) fn change_further(resource: &mut Fields, change: &RepoSet) -> anyhow::Result<RepoSet> {

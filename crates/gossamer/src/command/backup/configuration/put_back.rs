@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use gossamer_disk::Readers;
+use gossamer_server::Settings;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -18,6 +19,9 @@ pub(in crate::command::backup) struct PutBack {
     pub(in crate::command::backup) written: Vec<PathBuf>,
     /// They exist with other content.
     pub(in crate::command::backup) kept: Vec<PathBuf>,
+    /// Whether the core's own file is among those, and the backup's has keys that `gossamer upgrade` carries.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::command::backup) lacks_carried_keys: bool,
     /// Why the backup could not read each of the others.
     pub(in crate::command::backup) left_out: Vec<String>,
     /// The directories that were made for them, each after its parent.
@@ -40,7 +44,10 @@ impl Configuration {
                 Err(_) => path,
             };
             if path.exists() {
-                done.kept.extend((fs::read(&path).ok() != Some(file.content.0)).then_some(path));
+                if fs::read(&path).ok().as_ref() != Some(&file.content.0) {
+                    done.lacks_carried_keys |= path == config && has_carried_keys(&file.content.0);
+                    done.kept.push(path);
+                }
             } else if let Err(error) = done.write(&path, &file) {
                 done.take_back();
                 return Err(error).with_context(|| format!("cannot write {}", path.display()));
@@ -74,6 +81,11 @@ impl PutBack {
             drop(fs::remove_dir(directory));
         }
     }
+}
+
+fn has_carried_keys(core: &[u8]) -> bool {
+    let text = gossamer_disk::text::read_from(core).unwrap_or_default();
+    Settings::parse(&text).is_ok_and(|settings| !settings.carried_keys().is_empty())
 }
 
 /// `init` writes absolute paths. Each begins a quoted string, or the value of a variable.
