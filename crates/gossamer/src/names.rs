@@ -137,7 +137,7 @@ pub(crate) async fn warn_if_absent(api: &Api, name: &str) {
 
 /// Whether the settings of `given` are those of images. Settings that are older than a plugin of that name stay theirs.
 pub(crate) async fn is_image(api: &Api, given: &str) -> anyhow::Result<bool> {
-    if given.trim_matches('/').starts_with("artifacts/") {
+    if resolved::is_reserved(given.trim_matches('/')) {
         return Ok(false);
     }
     let resolved = resolve(api, given).await?;

@@ -111,7 +111,7 @@ fn an_export_after_the_upgrade_changes_nothing() {
         printf '[[caches]]\nprefix = "npm/hub"\nurl = "http://127.0.0.1:1"\n'; } >depot/core.toml
         gossamer upgrade depot"#);
     let _serve = serve(&site);
-    site.sh("gossamer repo keep 'images:**' 100 --yes; gossamer repo show npm/hub | grep 127.0.0.1:1");
+    site.sh("gossamer repo keep 'images:**' 100 --yes; gossamer export | grep /npm/hub");
     let plan = "gossamer export | gossamer apply -f - --prune --dry-run --output json | jq -c .changes";
     assert_eq!(site.sh(plan).trim(), "[]");
 }

@@ -118,5 +118,5 @@ fn each_destination_has_its_own_upstream_and_options() {
         )
     };
     world.sh(&with_login("ann", "x"));
-    world.refuses(&with_login("bob", "z"), "logs in to that server as ann");
+    world.refuses(&with_login("bob", "z"), "another login for that server");
 }

@@ -38,7 +38,7 @@ pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
     let all: BTreeSet<_> = resources.repositories.iter().map(|repository| repository.name.clone()).collect();
     for repository in &mut resources.repositories {
         // The short form of `artifacts/npm/shop/**` would name one repository.
-        repository.name = if repository.name.contains('*') {
+        repository.name = if repository.name.contains('*') || !repository.name.starts_with("artifacts/") {
             names::literal(&repository.name, &stored)
         } else if all.contains(names::short(&repository.name)) {
             // The short form names the settings of images.
@@ -176,6 +176,8 @@ async fn expand(api: &Api, resources: &mut Resources) -> anyhow::Result<()> {
     for repository in resources.repositories.iter_mut().filter(|it| !it.name.starts_with("team:")) {
         if repository.name.contains('*') {
             repository.name = super::repo::keep::pattern_of(api, &repository.name).await?;
+        } else if let Some(of_images) = repository.name.strip_prefix('/') {
+            repository.name = of_images.to_owned();
         } else if !repository.name.starts_with("artifacts/")
             && !names::is_image(api, &repository.name).await?
         {

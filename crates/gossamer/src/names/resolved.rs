@@ -10,6 +10,7 @@ use reqwest::{Method, StatusCode};
 
 use super::meaning::{format_of, short};
 use crate::api::Api;
+use crate::bundled;
 use crate::exit::{Class, Failure};
 
 /// A repository's name with its kind. The repository need not exist.
@@ -46,6 +47,11 @@ pub(crate) async fn resolve(api: &Api, given: &str) -> anyhow::Result<Resolved> 
         answer.repository = format!("artifacts/{}", short(given));
     }
     Ok(Resolved { answer })
+}
+
+/// Whether no core has settings of images under this name.
+pub(super) fn is_reserved(given: &str) -> bool {
+    given.starts_with("artifacts/") || format_of(given).is_some_and(bundled::reserves)
 }
 
 impl Resolved {

@@ -8,7 +8,7 @@ use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, Writer};
 
 use crate::compressed;
-use crate::mirror::walk::{Unreadable, Visit, attribute, lossy_utf8, walk};
+use crate::mirror::walk::{Unreadable, Visit, attribute, decoded, walk};
 
 /// The erratum of a large module has a few hundred kilobytes.
 const ERRATUM_BYTES_MAX: u64 = 16 << 20;
@@ -127,7 +127,7 @@ fn each(
     mut visit: impl FnMut(Erratum) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
     let (content, _ending) = compressed::open(document)?;
-    let mut reader = Reader::from_reader(BufReader::new(lossy_utf8(content)).take(ERRATUM_BYTES_MAX));
+    let mut reader = Reader::from_reader(BufReader::new(decoded(content)?).take(ERRATUM_BYTES_MAX));
     let mut buffer = Vec::new();
     let mut element = Writer::new(Vec::new());
     let mut depth = 0_usize;

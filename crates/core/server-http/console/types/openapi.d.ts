@@ -4229,7 +4229,7 @@ export interface components {
         /** @description Every error (RFC 9457). */
         Problem: {
             /**
-             * @description What programs branch on. Cores up to 0.3.0 send none, and later ones may add codes.
+             * @description What programs branch on. Later releases may add codes.
              * @default
              * @example invalid
              * @example unauthenticated
@@ -4596,12 +4596,11 @@ export interface components {
             undone?: string[];
         };
         Resources: {
-            /** @description The sources of advisories, by name. An administrator's export has them together with a stamp. `apply` removes none. */
+            /** @description The sources of advisories, by name. An administrator's export has them. `apply` removes none. */
             advisories?: {
                 [key: string]: components["schemas"]["AdvisorySourceSettings"];
             };
             guards?: components["schemas"]["GuardResource"][];
-            /** @description An export has them only together with a stamp. */
             plugins?: components["schemas"]["PluginResource"][];
             repositories?: components["schemas"]["RepositoryResource"][];
             rules?: components["schemas"]["RuleResource"][];
@@ -5215,7 +5214,7 @@ export interface components {
             /** @default  */
             id: string;
             /**
-             * @description The token works while the mesh trusts one of these roots. Empty if an older core keeps the token.
+             * @description The token works while the mesh trusts one of these roots. Empty for a token from before that was recorded.
              * @default []
              */
             pins: string[];
@@ -6178,7 +6177,7 @@ export interface operations {
                     prune?: boolean;
                     /** @default {} */
                     resources?: {
-                        /** @description The sources of advisories, by name. An administrator's export has them together with a stamp. `apply` removes none. */
+                        /** @description The sources of advisories, by name. An administrator's export has them. `apply` removes none. */
                         advisories?: {
                             [key: string]: {
                                 /**
@@ -6275,7 +6274,6 @@ export interface operations {
                             /** @description Only read: where it does less than it seems to, or lacks advisories. */
                             warnings?: string[];
                         }[];
-                        /** @description An export has them only together with a stamp. */
                         plugins?: {
                             /** @default  */
                             name?: string;

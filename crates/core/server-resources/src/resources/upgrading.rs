@@ -243,6 +243,15 @@ impl Carrying<'_> {
         if self.is_first_time(format!("webhook {}", webhook.name))
             && let Some(name) = self.free_name(Kind::Webhook, &webhook.name)
         {
+            // Its URL or its secret may have been withdrawn after the backup which the catalog is from.
+            if let Some(latest) = self.latest.state.entry(Kind::Webhook, &name) {
+                self.draft.set(Kind::Webhook, &name, Some(Record::clone(&latest.record)));
+                self.draft.notes.push(format!(
+                    "the webhook {name} is as it was before the restore. Its events wait if `gossamer doctor` says that it \
+                     lacks its URL or its secret"
+                ));
+                return Ok(());
+            }
             let mut named = webhook.clone();
             named.name = name;
             self.draft.continue_webhook(self.caller, &named, &webhook.name)?;

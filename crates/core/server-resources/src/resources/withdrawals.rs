@@ -15,6 +15,7 @@ use gossamer_registry::management::{ResourceChange, ResourceRow, ResourceWrite, 
 use gossamer_server_access::access::Principal;
 use gossamer_server_access::access::revocations::Revocations;
 use gossamer_server_api::api;
+use gossamer_server_base::warn;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
@@ -145,6 +146,13 @@ impl Withdrawals {
             let rows = registry.resources().await?;
             let version = ResourcesVersion::of(&rows);
             let present = State::read(as_of_their_copy(rows));
+            let lost = record.lost.len();
+            record.note_lost(&present);
+            if record.lost.len() > lost
+                && let Err(error) = self.write(registry, &record)
+            {
+                warn!(%error, "Cannot record what the restore has lost, so an upgrade will take it for deleted");
+            }
             let narrowed = narrowed(&present, &latest, newest);
             let mut concerned: Vec<_> =
                 narrowed.iter().map(|(kind, name, _)| format!("{} {name}", kind.word())).collect();
@@ -159,11 +167,6 @@ impl Withdrawals {
             let mut change = as_change(&present, version, narrowed, newest);
             change.history.push(Lost { until, items: items.collect() }.entry());
             if is_current || registry.change_resources(change).await? {
-                let lost = record.lost.len();
-                record.note_lost(&present);
-                if record.lost.len() > lost {
-                    self.write(registry, &record).map_err(gossamer_registry::Error::from)?;
-                }
                 concerned.extend(
                     BTreeSet::from_iter(owners).iter().map(|owner| format!("tokens and sessions of {owner}")),
                 );

@@ -30,6 +30,11 @@ impl Settings {
         Ok(settings)
     }
 
+    /// Whether the text of a core's file has keys that only `gossamer upgrade` reads.
+    pub fn has_removed_keys(text: &str) -> bool {
+        parse::<Removed>(text).is_ok_and(|removed| !removed.keys().is_empty())
+    }
+
     /// Reads TOML that is in no file yet.
     pub fn parse(text: &str) -> Result<Self, toml::de::Error> {
         parse(text)

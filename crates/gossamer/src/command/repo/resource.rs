@@ -30,8 +30,9 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
         "only repositories of mirror take --destination"
     );
     let edit = |fields: &mut Fields| {
-        sources::refuse_second_login(fields, change)?;
-        let change = &sources::change_further(fields, change)?;
+        let rest = sources::change_further(fields, change)?;
+        sources::refuse_second_login(fields, change, &rest)?;
+        let change = &rest;
         let readers = changed_list(&json!(fields), "readers", &change.access.readers, change.remove)?;
         fields.insert("readers".to_owned(), readers.into());
         let mut settings = if name.starts_with("artifacts/") {

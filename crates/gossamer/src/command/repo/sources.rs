@@ -14,22 +14,28 @@ const MORE: &str = "more_upstreams";
 /// The options that belong to one upstream.
 const OF_SOURCE: [&str; 2] = ["http_url", "exclusions"];
 
-/// A server has one login, so that of a further upstream would replace what the others there depend on.
-pub(super) fn refuse_second_login(resource: &Fields, change: &RepoSet) -> anyhow::Result<()> {
-    let (Some(_), Some(url), Some(user)) =
-        (&change.destination, &change.upstream, &change.access.upstream_user)
-    else {
+/// A server has one login, so that of one upstream would replace what the others there depend on. `rest` is what
+/// [`change_further`] has left of `change`.
+pub(super) fn refuse_second_login(resource: &Fields, change: &RepoSet, rest: &RepoSet) -> anyhow::Result<()> {
+    let user = &change.access.upstream_user;
+    let gives_login = user.is_some() || change.access.upstream_token_file.is_some();
+    if change.destination.is_none() || change.access.login_for.is_some() || !gives_login {
+        return Ok(());
+    }
+    let resource = json!(resource);
+    let first = resource.get("upstream");
+    let url = rest.access.login_for.clone().or_else(|| rest.upstream.clone());
+    let url = url.or_else(|| first.map(|first| text(first, "url"))).unwrap_or_default();
+    let mut servers = first.into_iter().chain(items(&resource, "logins"));
+    let Some(server) = servers.find(|server| is_same_origin(&text(server, "url"), &url)) else {
         return Ok(());
     };
-    let resource = json!(resource);
-    for server in resource.get("upstream").into_iter().chain(items(&resource, "logins")) {
-        let present = text(server, "username");
-        ensure!(
-            present.is_empty() || present == *user || !is_same_origin(&text(server, "url"), url),
-            "this repository logs in to that server as {present}, and has one login for each server. Use another \
-             repository, or first change the login of all its upstreams there with --login-for"
-        );
-    }
+    let is_of_another = server.get("username").is_some_and(|present| *present != json!(user));
+    ensure!(
+        !is_of_another && server.get("bearer") != Some(&json!(true)),
+        "this repository has another login for that server, and only one for each. Use another repository, or change \
+         the login of all its upstreams there with --login-for"
+    );
     Ok(())
 }
 

@@ -5,12 +5,12 @@ use std::io::{BufReader, Read, Write};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use gossamer_sdk::Digest;
-use quick_xml::events::{BytesStart, Event};
+use quick_xml::events::{BytesDecl, BytesStart, Event};
 use quick_xml::{Reader, Writer};
 
 use super::index::PRIMARY_BYTES_MAX;
 use super::location::Location;
-use super::walk::{Unreadable, lossy_utf8};
+use super::walk::{Unreadable, decoded};
 use crate::compressed;
 
 /// The path at which the mirror serves a package.
@@ -24,7 +24,7 @@ pub(super) fn path(location: &Location) -> String {
 /// Copies a list that has been read once already, into gzip.
 pub(super) fn rewrite(primary: impl Read, to: impl Write) -> Result<(), Unreadable> {
     let mut reader =
-        Reader::from_reader(BufReader::new(lossy_utf8(compressed::open(primary)?.0.take(PRIMARY_BYTES_MAX))));
+        Reader::from_reader(BufReader::new(decoded(compressed::open(primary)?.0.take(PRIMARY_BYTES_MAX))?));
     let (mut writer, mut buffer) = (Writer::new(GzEncoder::new(to, Compression::default())), Vec::new());
     let relocated = |element: &BytesStart<'_>| {
         Location::of(element)
@@ -34,6 +34,9 @@ pub(super) fn rewrite(primary: impl Read, to: impl Write) -> Result<(), Unreadab
         let mut event = reader.read_event_into(&mut buffer)?;
         if event == Event::Eof {
             return Ok(writer.into_inner().finish()?.flush()?);
+        }
+        if let Event::Decl(declaration) = &mut event {
+            *declaration = BytesDecl::new("1.0", Some("UTF-8"), None);
         }
         if let Event::Empty(element) | Event::Start(element) = &mut event
             && element.name().as_ref() == "location"
@@ -68,5 +71,11 @@ mod tests {
         rewrite(primary.as_slice(), &mut copy).unwrap();
         assert_eq!(paths(&primary).len(), 1);
         assert_eq!(paths(&copy), paths(&primary));
+
+        let declared = [br#"<?xml version="1.0" encoding="ISO-8859-1"?>"#, primary.as_slice()].concat();
+        let mut copy = Vec::new();
+        rewrite(declared.as_slice(), &mut copy).unwrap();
+        let text = std::io::read_to_string(compressed::open(copy.as_slice()).unwrap().0).unwrap();
+        assert!(text.contains(r#"encoding="UTF-8""#) && text.contains("René"), "{text}");
     }
 }

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::io::{self, Read};
 
-use encoding_rs::UTF_8;
+use encoding_rs::{Encoding, UTF_8};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
@@ -13,6 +13,8 @@ const PART_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The maximum number of elements within each other. Metadata has about six.
 const DEPTH_MAX: usize = 64;
+
+const DECLARATION_BYTES_MAX: u64 = 256;
 
 /// A step through the document. Names have no prefix.
 pub(crate) enum Visit<'a> {
@@ -55,9 +57,20 @@ impl<R: Read> Read for InParts<'_, R> {
     }
 }
 
-/// Old lists have bytes of Latin-1, at which the parser would stop.
-pub(crate) fn lossy_utf8(document: impl Read) -> impl Read {
-    DecodeReaderBytesBuilder::new().encoding(Some(UTF_8)).build(document)
+/// Decodes by the byte order mark, or else by the declaration, or else as UTF-8. Old lists have stray bytes of Latin-1,
+/// at which the parser would stop.
+pub(crate) fn decoded(mut document: impl Read) -> io::Result<impl Read> {
+    let mut beginning = Vec::new();
+    document.by_ref().take(DECLARATION_BYTES_MAX).read_to_end(&mut beginning)?;
+    let mut encoding = None;
+    if let Ok(Event::Decl(declaration)) = Reader::from_reader(beginning.as_slice()).read_event()
+        && let Some(Ok(label)) = declaration.encoding()
+    {
+        encoding = Encoding::for_label(label.as_bytes()).map(Encoding::output_encoding);
+    }
+    Ok(DecodeReaderBytesBuilder::new()
+        .encoding(encoding.or(Some(UTF_8)))
+        .build(io::Cursor::new(beginning).chain(document)))
 }
 
 /// Visits every element of a document, in order.
@@ -67,7 +80,7 @@ pub(crate) fn walk(
 ) -> Result<(), Unreadable> {
     let length = Cell::new(0);
     let document =
-        io::BufReader::with_capacity(64 * 1024, InParts { content: lossy_utf8(document), length: &length });
+        io::BufReader::with_capacity(64 * 1024, InParts { content: decoded(document)?, length: &length });
     let mut reader = Reader::from_reader(document);
     reader.config_mut().expand_empty_elements = true;
     let (mut buffer, mut text, mut depth) = (Vec::new(), String::new(), 0_usize);

@@ -142,6 +142,21 @@ fn a_restored_catalog_gets_no_access_that_was_withdrawn_since() {
 }
 
 #[test]
+fn a_restored_catalog_gets_no_receiver_that_was_replaced_since() {
+    let at = |url: &str| Carried {
+        webhooks: vec![of(json!({ "name": "ci", "url": url, "unsigned": true }))],
+        ..Carried::default()
+    };
+    let mut later = Catalog::default();
+    later.carry(&at("https://new.test"));
+    let latest = Latest { state: State::read(later.rows), ..Latest::default() };
+    let mut catalog = Catalog { latest, ..Catalog::default() };
+    catalog.carry(&at("https://old.test"));
+    let stored = catalog.rows.iter().find(|row| row.kind == "webhook").unwrap();
+    assert!(stored.record.contains("new.test"), "{}", stored.record);
+}
+
+#[test]
 fn a_login_of_the_catalog_comes_before_that_of_a_file() {
     let login = |url: &str, user: &str, is_upstream| CarriedLogin {
         repository: "artifacts/yum/os".to_owned(),

@@ -45,7 +45,9 @@ impl Configuration {
             };
             if path.exists() {
                 if fs::read(&path).ok().as_ref() != Some(&file.content.0) {
-                    done.lacks_carried_keys |= path == config && has_carried_keys(&file.content.0);
+                    done.lacks_carried_keys |= path == config
+                        && path.with_added_extension("before-upgrade").exists()
+                        && Settings::has_removed_keys(&String::from_utf8_lossy(&file.content.0));
                     done.kept.push(path);
                 }
             } else if let Err(error) = done.write(&path, &file) {
@@ -81,11 +83,6 @@ impl PutBack {
             drop(fs::remove_dir(directory));
         }
     }
-}
-
-fn has_carried_keys(core: &[u8]) -> bool {
-    let text = gossamer_disk::text::read_from(core).unwrap_or_default();
-    Settings::parse(&text).is_ok_and(|settings| !settings.carried_keys().is_empty())
 }
 
 /// `init` writes absolute paths. Each begins a quoted string, or the value of a variable.
