@@ -65,7 +65,27 @@ pub struct PrivatePaths {
 struct Record {
     /// The record is dropped when this is gone.
     owner: PathBuf,
+    /// The directories above the owner, the nearest first.
+    #[serde(default)]
+    parents: Vec<Option<FileId>>,
     paths: PrivatePaths,
+}
+
+/// The device and the inode.
+type FileId = (u64, u64);
+
+fn parents_of(path: &Path) -> impl Iterator<Item = Option<FileId>> {
+    path.ancestors().skip(1).map(|parent| parent.metadata().ok().map(|about| (about.dev(), about.ino())))
+}
+
+impl Record {
+    /// A node with other mounts does not see every owner that exists. So the owner must be missing from the very directory
+    /// that it was in.
+    fn is_owner_gone(&self) -> bool {
+        let nearest = parents_of(&self.owner).zip(&self.parents).find(|(present, _)| present.is_some());
+        let is_same_directory = nearest.is_some_and(|(present, recorded)| present == *recorded);
+        is_same_directory && self.owner.try_exists().is_ok_and(|exists| !exists)
+    }
 }
 
 impl PrivatePaths {
@@ -143,7 +163,8 @@ impl PrivatePaths {
             protected: whole(&self.protected),
             installed: whole(&self.installed),
         };
-        let record = Record { owner: std::path::absolute(owner)?, paths };
+        let owner = std::path::absolute(owner)?;
+        let record = Record { parents: parents_of(&owner).collect(), owner, paths };
         let name = Digest::sha256(record.owner.as_os_str().as_encoded_bytes()).to_string().replace(':', "-");
         let file = list.join(name).with_extension("json");
         let json = serde_json::to_vec(&record)?;
@@ -151,7 +172,7 @@ impl PrivatePaths {
             gossamer_disk::replace(&file, &json, Readers::Owner)?;
         }
         for (file, record) in records(&list)? {
-            if record.owner.try_exists().is_ok_and(|exists| !exists) {
+            if record.is_owner_gone() {
                 drop(fs::remove_file(file)); // another node may have been faster
             }
         }
@@ -321,6 +342,25 @@ mod tests {
         fs::remove_dir(&agent).unwrap();
         hiding(&[&core]).record_in(&lists, &core).unwrap();
         assert_eq!(recorded(&lists).unwrap(), hiding(&[&core]).hidden);
+    }
+
+    #[test]
+    fn a_record_stays_if_another_directory_hides_its_owner() {
+        let top = tempfile::tempdir().unwrap();
+        let [lists, volume, covered] = ["lists", "volume", "covered"].map(|name| top.path().join(name));
+        let core = volume.join("gossamer/core");
+        fs::create_dir_all(&core).unwrap();
+        hiding(&[&core]).record_in(&lists, &core).unwrap();
+        // This is what a node sees that lacks the volume's mount.
+        fs::rename(&volume, &covered).unwrap();
+        fs::create_dir(&volume).unwrap();
+        hiding(&[]).record_in(&lists, top.path()).unwrap();
+        assert_eq!(recorded(&lists).unwrap(), hiding(&[&core]).hidden);
+
+        fs::rename(&covered, &volume).unwrap();
+        fs::remove_dir_all(volume.join("gossamer")).unwrap();
+        hiding(&[]).record_in(&lists, top.path()).unwrap();
+        assert!(recorded(&lists).unwrap().is_empty());
     }
 
     #[test]
