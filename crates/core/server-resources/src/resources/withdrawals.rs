@@ -26,7 +26,7 @@ use super::{ATTEMPTS_MAX, Error, history_entry};
 const KINDS: [Kind; 7] =
     [Kind::Plugin, Kind::User, Kind::Team, Kind::Rule, Kind::Repository, Kind::Guard, Kind::Webhook];
 
-/// The kind of a row that is written with each narrowing. It has the newest revision of the copy that was applied.
+/// The kind of the row that has a [`Narrowing`].
 const NARROWED: &str = "narrowed";
 
 /// How many deleted resources the record has.
@@ -55,6 +55,26 @@ struct Latest {
     lost: Vec<Row>,
 }
 
+/// What the last core to apply its copy tells the other cores. Its JSON is a stored format.
+#[derive(Default, Serialize, Deserialize)]
+struct Narrowing {
+    /// The newest revision of that copy.
+    newest: u64,
+    /// What it has found lost, as `KIND/NAME` with the revision. A later core finds the catalog changed, and could not tell.
+    lost: BTreeSet<(String, u64)>,
+}
+
+impl Narrowing {
+    /// Returns the last one, and makes the rows that it has written only as new as its copy, so that a newer copy still counts.
+    fn read(rows: &mut [ResourceRow]) -> Self {
+        let Some(marker) = rows.iter().find(|row| row.kind == NARROWED) else { return Self::default() };
+        let Ok(narrowing) = serde_json::from_str::<Self>(&marker.record) else { return Self::default() };
+        let written = marker.revision;
+        rows.iter_mut().filter(|row| row.revision == written).for_each(|row| row.revision = narrowing.newest);
+        narrowing
+    }
+}
+
 impl Latest {
     /// Once these `rows` have taken the place of its own.
     fn followed_by(mut self, newest: u64, rows: Vec<Row>) -> Self {
@@ -69,16 +89,21 @@ impl Latest {
     }
 
     /// Notes what a restored catalog with the resources `present` is too old to have.
-    fn note_lost(&mut self, present: &State) {
+    fn note_lost(&mut self, present: &State, earlier: &Narrowing) {
         for row @ (kind, name, revision, _) in &self.rows {
             let is_carried = [Kind::Rule, Kind::Webhook].into_iter().find(|carried| carried.word() == kind);
-            if is_carried.is_some_and(|kind| present.entry(kind, name).is_none())
-                && *revision > present.version.newest()
-                && !self.lost.contains(row)
-            {
+            let is_absent = is_carried.is_some_and(|kind| present.entry(kind, name).is_none());
+            let is_later = *revision > present.version.newest()
+                || earlier.lost.contains(&(undone::item(kind, name), *revision));
+            if is_absent && is_later && !self.lost.contains(row) {
                 self.lost.push(row.clone());
             }
         }
+    }
+
+    fn narrowing(&self) -> Narrowing {
+        let lost = self.lost.iter().map(|(kind, name, revision, _)| (undone::item(kind, name), *revision));
+        Narrowing { newest: self.newest, lost: lost.collect() }
     }
 }
 
@@ -143,11 +168,12 @@ impl Withdrawals {
         let saved = fs::metadata(self.file(registry)).and_then(|file| file.modified());
         let until = saved.map_err(gossamer_registry::Error::from)?.into();
         for _ in 0..ATTEMPTS_MAX {
-            let rows = registry.resources().await?;
+            let mut rows = registry.resources().await?;
             let version = ResourcesVersion::of(&rows);
-            let present = State::read(as_of_their_copy(rows));
+            let earlier = Narrowing::read(&mut rows);
+            let present = State::read(rows);
             let lost = record.lost.len();
-            record.note_lost(&present);
+            record.note_lost(&present, &earlier);
             if record.lost.len() > lost
                 && let Err(error) = self.write(registry, &record)
             {
@@ -164,7 +190,7 @@ impl Withdrawals {
             if !is_current {
                 registry.mark_all_restored().await?;
             }
-            let mut change = as_change(&present, version, narrowed, newest);
+            let mut change = as_change(&present, version, narrowed, &record.narrowing());
             change.history.push(Lost { until, items: items.collect() }.entry());
             if is_current || registry.change_resources(change).await? {
                 concerned.extend(
@@ -208,27 +234,18 @@ pub async fn grants(registry: &Registry) -> Result<Vec<String>, Error> {
     }
 }
 
-/// What another core has narrowed is only as new as that core's copy, so that a newer copy still counts.
-fn as_of_their_copy(mut rows: Vec<ResourceRow>) -> Vec<ResourceRow> {
-    let marker = rows.iter().find(|row| row.kind == NARROWED);
-    if let Some((written, newest)) = marker.and_then(|row| Some((row.revision, row.record.parse().ok()?))) {
-        rows.iter_mut().filter(|row| row.revision == written).for_each(|row| row.revision = newest);
-    }
-    rows
-}
-
 fn as_change(
     present: &State,
     expected: ResourcesVersion,
     narrowed: Vec<(Kind, String, Option<Record>)>,
-    newest: u64,
+    narrowing: &Narrowing,
 ) -> ResourceChange {
     let mut change = ResourceChange { expected, writes: Vec::new(), history: Vec::new() };
-    if !narrowed.is_empty() {
+    if !narrowed.is_empty() || !narrowing.lost.is_empty() {
         change.writes.push(ResourceWrite {
             kind: NARROWED,
             name: String::new(),
-            record: Some(newest.to_string()),
+            record: Some(serde_json::json!(narrowing).to_string()),
         });
     }
     let shares = present.shares();
@@ -343,4 +360,42 @@ fn tightened(earlier: Guard, latest: &Guard) -> Guard {
 /// An empty set would demand no key at all, so of two sets without a common key the latest counts.
 fn trusted_by_both(earlier: BTreeSet<String>, latest: BTreeSet<String>) -> BTreeSet<String> {
     [&earlier & &latest, latest, earlier].into_iter().find(|keys| !keys.is_empty()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn put_rule(registry: &Registry, name: &str, record: &str) {
+        let expected = ResourcesVersion::of(&registry.resources().await.unwrap());
+        let write = ResourceWrite { kind: "rule", name: name.to_owned(), record: Some(record.to_owned()) };
+        let change = ResourceChange { expected, writes: vec![write], history: Vec::new() };
+        assert!(registry.change_resources(change).await.unwrap());
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn every_core_tells_a_rule_that_a_restore_has_lost_from_a_deleted_one() {
+        let directory = tempfile::tempdir().unwrap();
+        let registry = gossamer_registry::Config::new(directory.path()).open().await.unwrap();
+        let record = r#"{"principals":["group/dev"],"repositories":["a"],"actions":["pull"]}"#;
+        put_rule(&registry, "withdrawn", record).await;
+        let row = |name: &str, revision| ResourceRow {
+            kind: "rule".to_owned(),
+            name: name.to_owned(),
+            revision,
+            record: record.to_owned(),
+        };
+        let cores = ["first", "second"].map(|name| Withdrawals::in_data(&directory.path().join(name)));
+        for core in &cores {
+            core.save(&registry, &[row("lost", 7), row("deleted", 8)]).unwrap();
+            core.save(&registry, &[row("lost", 7)]).unwrap();
+        }
+        for core in &cores {
+            core.apply(&registry).await.unwrap();
+            core.save(&registry, &registry.resources().await.unwrap()).unwrap();
+            let (latest, deleted) = core.latest(&registry).unwrap();
+            assert!(latest.entry(Kind::Rule, "lost").is_some());
+            assert_eq!(deleted, [undone::item("rule", "deleted")].into());
+        }
+    }
 }
