@@ -15,8 +15,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     // Cargo also sets this variable when it runs the tests of this package, and of no other.
     println!("cargo:rerun-if-env-changed=RUST_TEST_THREADS");
     if env::var_os("RUST_TEST_THREADS").is_none() {
-        // Tests with processes wait on timers for part of their time. Three keep two processors busy.
-        let threads = (thread::available_parallelism()?.get() * 3).div_ceil(2);
+        // Tests with processes wait on timers for part of their time. Two keep a processor busy.
+        let threads = thread::available_parallelism()?.get() * 2;
         println!("cargo:rustc-env=RUST_TEST_THREADS={threads}");
     }
     if env::var("TARGET")?.ends_with("linux-gnu") {

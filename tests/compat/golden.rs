@@ -24,7 +24,7 @@ impl Golden {
 
     /// With `GOSSAMER_RECORD`, adds a missing line. An existing one never changes.
     pub(crate) fn bytes(&self, name: &str, bytes: impl AsRef<[u8]>) {
-        let path = format!("{}/../../tests/compat/wire/{}.txt", env!("CARGO_MANIFEST_DIR"), self.0);
+        let path = format!("../../tests/compat/wire/{}.txt", self.0);
         let hex: String = bytes.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
         let text = std::fs::read_to_string(&path).unwrap_or_default();
         if let Some(recorded) = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')) {

@@ -44,7 +44,6 @@ released_program() {
     local program=${GOSSAMER_RELEASED:-$releases_target/$commit/gossamer}
     if [ -z "${GOSSAMER_RELEASED:-}" ] && [ ! -x "$program" ]; then
         export_release "$releases_target/source"
-        CARGO_TARGET_DIR=$releases_target "$repository/.ci/dependencies" restore
         cargo build --locked --manifest-path "$releases_target/source/Cargo.toml" --target-dir "$releases_target" >&2
         install -D "$releases_target/debug/gossamer" "$program"
     fi

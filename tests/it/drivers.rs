@@ -152,6 +152,8 @@ impl Daemon {
         let mut command = Command::new(podman);
         command.env("CONTAINERS_CONF", path("containers.conf"));
         command.env("CONTAINERS_REGISTRIES_CONF", path("registries.conf"));
+        // Each answer with its version would take a second, in which dpkg searches for the packages of its helpers.
+        command.env("DPKG_ADMINDIR", path("no-packages"));
         command.arg("--root").arg(path("root")).arg("--runroot").arg(path("run"));
         command.arg("--tmpdir").arg(path("tmp")).arg("--runtime").arg(runc);
         command.args(["--storage-driver", "vfs", "--cgroup-manager", "cgroupfs", "system", "service"]);

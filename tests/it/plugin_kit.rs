@@ -77,7 +77,6 @@ fn a_new_subscriber_in_each_language_handles_an_event() {
 
         let mut gossamer = Command::new(PROGRAMS.gossamer);
         gossamer.current_dir(&directory).env("GOTOOLCHAIN", "local");
-        gossamer.env("GOCACHE", std::env::temp_dir().join("gossamer-test-go-cache"));
         let said = tool::run(gossamer.args(["plugin", "test", "audit"]));
         assert!(said.contains("it handled the event of a push") && !said.contains("skipped"), "{said}");
     }

@@ -52,6 +52,9 @@ impl Site {
             .env_clear()
             .env("PATH", path)
             .env("HOME", self.directory.path())
+            .env("GOCACHE", tool::go_cache())
+            // Else npm and its like would be compiled anew at each start.
+            .env("NODE_COMPILE_CACHE", std::env::temp_dir().join("gossamer-test-node-cache"))
             .env("CHECKPOINT_DISABLE", "1");
         command
     }

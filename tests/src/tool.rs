@@ -36,6 +36,12 @@ pub fn find_peer(project: &str, program: &str) -> Option<PathBuf> {
     needs(&format!("{program} from tests/fixtures/{project}/peers"), || path.exists().then_some(path))
 }
 
+/// Go's usual cache of compiled packages. With a home directory of its own, each test would compile the standard library.
+pub fn go_cache() -> PathBuf {
+    let caches = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    caches.unwrap_or_else(|| std::env::home_dir().unwrap().join(".cache")).join("go-build")
+}
+
 /// For a test that needs root.
 pub fn root() -> Option<()> {
     needs("root", || rustix::process::geteuid().is_root().then_some(()))

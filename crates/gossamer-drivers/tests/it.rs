@@ -65,7 +65,8 @@ fn driver() -> Exec {
 
 /// Not below /tmp or /var/tmp, which some of these tasks do not share, even if the repository is.
 fn directory() -> TempDir {
-    let target = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let program = std::env::current_exe().unwrap();
+    let target = program.parent().unwrap();
     let is_hidden = ["/tmp", "/var/tmp"].iter().any(|hidden| target.starts_with(hidden));
     if !is_hidden {
         return TempDir::new_in(target).unwrap();

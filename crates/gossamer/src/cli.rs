@@ -128,7 +128,7 @@ impl Typed {
             command = command.subcommand(Admin::augment_subcommands(admin));
         }
         command = headings::apply(command);
-        let matches = command.clone().get_matches();
+        let matches = command.get_matches_mut();
         let typed = match matches.subcommand() {
             Some(("admin", matches)) => Admin::from_arg_matches(matches).map(Self::Admin),
             _ => Cli::from_arg_matches(&matches).map(|cli| Self::Cli(Box::new(cli.addressed(&matches)))),

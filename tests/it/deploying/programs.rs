@@ -70,10 +70,8 @@ fn variable(site: &Site, name: &str) -> String {
 
 fn new_plugin_works(language: &str, program: &str) {
     let Some(site) = site(&[HOST], &[program]) else { return };
-    // Go keeps what it has compiled in the home directory, which is new.
-    let cache = std::env::temp_dir().join("gossamer-test-go-cache");
     site.run(HOST, &format!(
-        "export GOCACHE={cache:?} GOTOOLCHAIN=local GOTELEMETRY=off
+        "export GOTOOLCHAIN=local GOTELEMETRY=off
          gossamer plugin new notes --language {language}; gossamer manifest check notes/plugin.json; gossamer plugin test notes"
     ));
     let _running = (private(&site, &[], ""), sidecar(&site, "notes/plugin.json", ""));

@@ -18,14 +18,11 @@ const PACKAGE: &str = "path: example.test/tools/bq";
 
 /// Gives the machine a go that reaches nothing by itself, and a module cache of its own.
 fn with_go(mut machine: Machine) -> Machine {
-    let cache = std::env::temp_dir().join("gossamer-test-go-cache");
     machine.variables = vec![
         ("GOPROXY", "off".into()),
         ("GOSUMDB", "off".into()),
         ("GOTOOLCHAIN", "local".into()),
-        // Nearly all of the time goes into compiling the runtime.
-        ("GOGC", "400".into()),
-        ("GOCACHE", cache.into()),
+        ("GOCACHE", tool::go_cache().into()),
         ("GOMODCACHE", machine.path("modules").into()),
         ("GOENV", machine.path("go.env").into()),
         ("XDG_CONFIG_HOME", machine.path(".config").into()),

@@ -71,7 +71,7 @@ fn the_manual_lists_exactly_the_variables_that_are_read() {
     };
     assert!(Options::read(Environment(&record)).is_ok());
 
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
+    let path = "../../docs/reference/settings.md";
     let page = std::fs::read_to_string(path).unwrap();
     let (_, section) = page.split_once("# Variables of plugins, sidecars and agents").unwrap();
     let rows = section.lines().take_while(|line| !line.starts_with('#'));

@@ -35,7 +35,7 @@ pub(super) struct Field {
 }
 
 pub(super) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+    PathBuf::from("../..")
 }
 
 /// The notes with one of these labels.

@@ -14,7 +14,7 @@ const TEAM: &str = "https://registry.example.org/artifacts/npm/shop";
 
 /// `berry` is yarn 4. It and pnpm have minimum ages of their own.
 const SHELL: &str = r#"
-export NODE_EXTRA_CA_CERTS=$HOME/ca.crt NODE_COMPILE_CACHE=$HOME/compiled npm_config_update_notifier=false npm_config_fetch_retries=0
+export NODE_EXTRA_CA_CERTS=$HOME/ca.crt npm_config_update_notifier=false npm_config_fetch_retries=0
 export pnpm_config_update_notifier=false pnpm_config_minimum_release_age=0 YARN_ENABLE_TELEMETRY=0 YARN_NPM_MINIMAL_AGE_GATE=0
 package() { mkdir -p $1; echo "{\"name\": \"$2\", \"version\": \"$3\"${4:+, $4}}" >$1/package.json; echo "console.log('$2 $3')" >$1/index.js; }
 ask() { path=$1; shift; curl -sS --fail-with-body -H "Authorization: Bearer $TOKEN" "$@" "$TEAM/$path"; }

@@ -17,12 +17,15 @@ const SETTINGS: &str = "DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_CLI
     DOTNET_SKIP_WORKLOAD_INTEGRITY_CHECK=1 DOTNET_GENERATE_ASPNET_CERTIFICATE=false NUGET_CERT_REVOCATION_MODE=offline \
     MSBUILDDISABLENODEREUSE=1 UseSharedCompilation=false DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_EnableDiagnostics=0";
 
+/// Its commands end before optimised code would pay.
+const WITHOUT_OPTIMISING: &str = "DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=FFFF DOTNET_gcConcurrent=0";
+
 /// Puts dotnet on the path, and returns where it is installed.
 pub(super) fn add_client(world: &World) -> Option<String> {
     let tools =
         std::env::var("GOSSAMER_DOTNET_TOOLS").ok().or_else(|| tool::skip("dotnet is not installed"))?;
     world.sh(&format!(
-        "ln -s {tools}/lib/dotnet/dotnet bin; echo export {SETTINGS} NUGET_SCRATCH=$HOME/scratch >>env"
+        "ln -s {tools}/lib/dotnet/dotnet bin; echo export {SETTINGS} {WITHOUT_OPTIMISING} NUGET_SCRATCH=$HOME/scratch >>env"
     ));
     Some(tools)
 }

@@ -59,9 +59,7 @@ fn helm_uses_the_template_of_each_language_on_a_private_core_with_two_replicas()
         assert!(program.lines().count() < lines_max, "{language}");
         assert!(language == "rust" || program.contains("SOCKET"), "{language}");
     }
-    // Go keeps what it has compiled in the home directory, which is new.
-    let cache = std::env::temp_dir().join("gossamer-test-go-cache");
-    world.sh(&format!("gossamer manifest check go/plugin.json; GOCACHE={cache:?} GOTOOLCHAIN=local GOTELEMETRY=off go -C go build -buildvcs=false; cp -r python replica"));
+    world.sh("gossamer manifest check go/plugin.json; GOTOOLCHAIN=local GOTELEMETRY=off go -C go build -buildvcs=false; cp -r python replica");
     make_charts(&world);
 
     let mut running = world.sidecar("charts", "python");

@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn every_script_and_style_sheet_is_served() {
-        for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/console")).unwrap() {
+        for entry in std::fs::read_dir("console").unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
             let is_for_browsers = matches!(name.rsplit('.').next(), Some("js" | "css"));
             assert!(!is_for_browsers || FILES.iter().any(|(known, _)| *known == name), "{name}");

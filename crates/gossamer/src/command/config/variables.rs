@@ -92,7 +92,7 @@ fn check_signing_keys(path: &Path) -> anyhow::Result<()> {
 mod tests {
     #[test]
     fn every_variable_of_the_reference_is_known() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
+        let path = "../../docs/reference/settings.md";
         let page = std::fs::read_to_string(path).unwrap();
         let first_cells = page.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next());
         let variables: Vec<_> = first_cells.filter(|name| name.starts_with("GOSSAMER_")).collect();

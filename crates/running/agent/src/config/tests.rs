@@ -29,7 +29,7 @@ fn revision(desired: &Desired) -> String {
 
 #[test]
 fn the_example_is_read_and_shows_every_key() {
-    let config = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../config/agent.toml");
+    let config = std::env::current_dir().unwrap().join("../../../config/agent.toml");
     let config = Config::read(&config).unwrap();
     assert_eq!(config.processes.len(), 2);
     for process in &config.processes {

@@ -70,7 +70,7 @@ fn the_sample_of_the_rfc_is_valid_as_it_was_published() {
 
 #[test]
 fn the_example_shows_every_provider_and_every_key() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../config/plugins.yaml");
+    let path = std::env::current_dir().unwrap().join("../../../config/plugins.yaml");
     let expected = [
         ("bq", "https://plugins.example.org/releases/bq/optimus-task-bq_1.4.0_linux_amd64.tar.gz"),
         ("cleanup", "git+https://git.example.org/data/plugins.git@v2.1.0#plugins/cleanup"),

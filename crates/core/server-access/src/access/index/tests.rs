@@ -37,7 +37,7 @@ fn some_of(words: &str, random: &mut StdRng) -> Vec<String> {
 
 #[tokio::test]
 async fn the_index_changes_no_decision() {
-    let own = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../policies/authz.rego");
+    let own = std::path::PathBuf::from("../../../policies/authz.rego");
     let principals = [
         Principal::Anonymous,
         Principal::Plugin("yum".parse().unwrap()),

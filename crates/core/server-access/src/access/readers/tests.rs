@@ -18,7 +18,7 @@ fn readers(repository: &str, principal: &str) -> Rule {
 
 #[tokio::test]
 async fn readers_get_their_repository_with_its_parts_and_nothing_else_under_any_policy() {
-    let own_policy = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../policies/authz.rego");
+    let own_policy = "../../../policies/authz.rego";
     for policy in [None, Some(own_policy.into())] {
         let access = crate::testing::access(&Settings { policy, ..Settings::default() }).await;
         let readers = vec![
