@@ -24,6 +24,9 @@ pub enum EvalError {
     BodyWanted,
     #[error("the registry did not answer: {0}")]
     Lookup(String),
+    /// A lookup has met an outage of the registry's storage. Anybody may read the text.
+    #[error("the registry did not answer: {0}")]
+    Outage(String),
     /// The policy exceeded a limit on time, output or lookups.
     #[error("the policy exceeded its limits: {0}")]
     Exceeded(String),
@@ -84,7 +87,7 @@ impl EvalError {
             Self::Policy(_) => "policy",
             Self::Output(_) => "output",
             Self::BodyInvalid(_) | Self::BodyTooLarge | Self::BodyWanted => "body",
-            Self::Lookup(_) => "lookup",
+            Self::Lookup(_) | Self::Outage(_) => "lookup",
             Self::Exceeded(_) => "limit",
             Self::Evaluator(_) => "evaluator",
             Self::Quarantined { .. } => "quarantine",
@@ -102,6 +105,7 @@ impl EvalError {
             | Self::BodyTooLarge
             | Self::BodyWanted
             | Self::Lookup(_)
+            | Self::Outage(_)
             | Self::Quarantined { .. }
             | Self::Busy => false,
         }

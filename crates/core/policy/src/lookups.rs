@@ -7,7 +7,7 @@ use std::sync::Arc;
 use gossamer_oci::{Digest, Manifest, MediaType, Reference, RepositoryName};
 use serde::{Deserialize, Serialize};
 
-use crate::{BlobRead, BlobReference, clock};
+use crate::{BlobRead, BlobReference, EvalError, clock};
 
 /// Answers the registry builtins. Synchronous: from memory or by a local read.
 ///
@@ -90,9 +90,21 @@ pub enum LookupError {
     /// Storage failed. The text is for the log.
     #[error("{0}")]
     Unavailable(String),
+    /// The catalog or the store of blobs is away. Anybody may read the text.
+    #[error("{0}")]
+    Outage(String),
     /// A replay made a lookup that its record does not answer.
     #[error("the record has no answer to this lookup")]
     NotRecorded,
+}
+
+impl From<LookupError> for EvalError {
+    fn from(error: LookupError) -> Self {
+        match error {
+            LookupError::Outage(reason) => Self::Outage(reason),
+            LookupError::Unavailable(_) | LookupError::NotRecorded => Self::Lookup(error.to_string()),
+        }
+    }
 }
 
 // === impl Lookup ===

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use crate::{
-    Answer, Attempt, BlobRead, BlobReference, EvalError, Lookup, LookupError, Lookups, Observed, Trail,
-    Unanswered,
+    Answer, Attempt, BlobRead, BlobReference, Lookup, LookupError, Lookups, Observed, Trail, Unanswered,
 };
 
 /// Repeats the recorded answers, and fails where the registry failed.
@@ -51,7 +50,7 @@ impl Lookups for Recorded {
         match (self.observed.as_ref().and_then(|observed| observed.blob(reference)), self.live()) {
             (Some(text), _) => BlobRead::Ready(text),
             (None, Ok(live)) => live.read_blob(reference),
-            (None, Err(error)) => BlobRead::Ready(Err(EvalError::Lookup(error.to_string()))),
+            (None, Err(error)) => BlobRead::Ready(Err(error.into())),
         }
     }
 

@@ -87,10 +87,8 @@ impl Host for Recorder {
         if record.lookups.len() >= LOOKUPS_MAX {
             return Err(EvalError::Exceeded(format!("more than {LOOKUPS_MAX} lookups")));
         }
-        let answer = self.0.lookups.answer(lookup).map_err(|error| {
-            let reason = error.to_string();
-            record.unanswered = Some(Unanswered { lookup: lookup.clone(), reason: reason.clone() });
-            EvalError::Lookup(reason)
+        let answer = self.0.lookups.answer(lookup).inspect_err(|error| {
+            record.unanswered = Some(Unanswered { lookup: lookup.clone(), reason: error.to_string() });
         })?;
         record.lookups.push((lookup.clone(), answer.clone()));
         Ok(answer)
@@ -114,7 +112,7 @@ impl Host for Recorder {
     fn now_ns(&mut self) -> Result<i64, EvalError> {
         let known = &mut self.record().observed.now_ns;
         let now = known.map_or_else(|| self.0.lookups.now_ns(), Ok);
-        Ok(*known.insert(now.map_err(|error| EvalError::Lookup(error.to_string()))?))
+        Ok(*known.insert(now?))
     }
 
     fn body(&mut self) -> Result<Option<String>, EvalError> {

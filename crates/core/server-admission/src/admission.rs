@@ -349,7 +349,8 @@ impl Admission {
             }
             Err(attempt) => {
                 error!(error = %Chain(&attempt.error), "The admission policy failed, so the request is refused");
-                let may_pass = matches!(attempt.error, EvalError::Lookup(_) | EvalError::Busy);
+                let may_pass =
+                    matches!(attempt.error, EvalError::Lookup(_) | EvalError::Outage(_) | EvalError::Busy);
                 let status = if may_pass {
                     StatusCode::SERVICE_UNAVAILABLE
                 } else {

@@ -4,7 +4,6 @@ mod blobs;
 
 use std::sync::Arc;
 
-use gossamer_oci::refusal::words::OUTAGE;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::routes::TITLE;
 use gossamer_policy::{
@@ -107,7 +106,8 @@ fn found(stored: &StoredManifest) -> Result<FoundManifest, LookupError> {
 }
 
 fn unavailable(error: &Error) -> LookupError {
-    LookupError::Unavailable(
-        error.outage().map_or_else(|| error.to_string(), |outage| format!("{OUTAGE}{outage}")),
-    )
+    match error.outage() {
+        Some(outage) => LookupError::Outage(format!("the registry is unavailable: {outage}")),
+        None => LookupError::Unavailable(error.to_string()),
+    }
 }

@@ -2,7 +2,6 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use gossamer_oci::refusal::words;
 use serde_json::json;
 use tracing::error;
 
@@ -59,13 +58,19 @@ impl ApiError {
     /// For a request that only the owner of `name` can answer. A core sends it again, so that must be harmless.
     #[doc(hidden)]
     pub fn not_owner(name: impl std::fmt::Display) -> Self {
-        Self::Busy(format!("the owner of {name} {}", words::NOT_OWNER))
+        Self::Busy(format!("the owner of {name} is changing, and this instance is not it"))
+            .with_code(Code::NotOwner)
     }
 
     /// The same answer, with this code in place of that of its status.
     #[doc(hidden)]
     pub fn with_code(self, code: Code) -> Self {
         Self::internal(Coded { code, error: self })
+    }
+
+    /// Whether the same call may succeed in a moment.
+    pub(crate) fn is_temporary(&self) -> bool {
+        self.code().0 == StatusCode::SERVICE_UNAVAILABLE
     }
 
     fn coded(&self) -> Option<&Coded> {
@@ -75,10 +80,6 @@ impl ApiError {
     fn refusal_code(&self, status: StatusCode) -> Code {
         if let Self::ResourceExhausted(error) = self {
             return error.code();
-        }
-        // Plugins repeat a call after `Busy`, so this error must stay one.
-        if matches!(self, Self::Busy(reason) if words::is_not_owner(reason)) {
-            return Code::NotOwner;
         }
         self.coded().map_or(Code::of_status(status), |coded| coded.code)
     }

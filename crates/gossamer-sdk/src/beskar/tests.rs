@@ -85,8 +85,8 @@ async fn a_registry_that_deletes_nothing_forbids_it() {
 }
 
 #[test]
-fn a_change_of_owners_stays_the_error_that_plugins_repeat_a_call_for() {
+fn a_change_of_owners_is_temporary_and_has_its_own_code() {
     let error = ApiError::not_owner("yum/base");
-    assert!(matches!(error, ApiError::Busy(_)));
+    assert!(error.is_temporary());
     assert_eq!(error.into_response().headers()["gossamer-code"], "not_owner");
 }

@@ -10,7 +10,6 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
 use super::AnyLifecycle;
-use crate::beskar::ApiError;
 use crate::{Chain, ClientError};
 
 /// A burst of pushes is looked at once. Large repositories wait longer, so that this takes a fifth of the time at most.
@@ -62,7 +61,7 @@ impl AnyLifecycle {
                     }
                     Err(error) => {
                         warn!(%repository, error = %Chain(&error), "Cannot delete old versions");
-                        if matches!(error, ApiError::Unavailable(_) | ApiError::Busy(_)) {
+                        if error.is_temporary() {
                             least = PAUSE_AFTER_FAILURE;
                             self.changed(&name);
                         }

@@ -30,7 +30,7 @@ pub(super) async fn read(registry: Registry, reference: BlobReference) -> BlobTe
 }
 
 async fn text(registry: &Registry, reference: &BlobReference) -> BlobText {
-    let failed = |error| EvalError::Lookup(unavailable(&error).to_string());
+    let failed = |error| EvalError::from(unavailable(&error));
     let blob = match registry.blob(&reference.repository, &reference.digest).await {
         Ok(blob) => blob,
         Err(Error::BlobUnknown(_) | Error::NameUnknown(_)) => {

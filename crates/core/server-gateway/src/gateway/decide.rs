@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use gossamer_node::Chain;
-use gossamer_oci::refusal::words;
 use gossamer_policy::{Attempt, Decision, EvalError, Input, Policy, Trail};
 use gossamer_server_routing::directory::{Route, Snapshot};
 use http::StatusCode;
@@ -49,6 +48,7 @@ impl Undecided {
             EvalError::BodyInvalid(_)
             | EvalError::BodyTooLarge
             | EvalError::BodyWanted
+            | EvalError::Outage(_)
             | EvalError::Lookup(_)
             | EvalError::Busy => false,
         }
@@ -114,9 +114,7 @@ pub(super) fn undecided(error: &EvalError) -> Problem {
         EvalError::BodyWanted => {
             (StatusCode::INTERNAL_SERVER_ERROR, "the policy needs a body, but the request has none")
         }
-        EvalError::Lookup(reason) if words::is_outage(reason) => {
-            (StatusCode::SERVICE_UNAVAILABLE, reason.as_str())
-        }
+        EvalError::Outage(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason.as_str()),
         EvalError::Lookup(_) => (StatusCode::SERVICE_UNAVAILABLE, "the registry is unavailable"),
         EvalError::Exceeded(_) => {
             (StatusCode::SERVICE_UNAVAILABLE, "the plugin's policy exceeded its limits")

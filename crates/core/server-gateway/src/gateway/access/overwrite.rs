@@ -137,7 +137,7 @@ impl Gateway {
         let content = match self.lookups.answer(&Lookup::BlobDigest { reference, selector }) {
             Ok(Answer::BlobDigest(Some(found))) => Some((repository.clone(), found.digest)),
             Ok(_) => None,
-            Err(error) => return Err(decide::undecided(&EvalError::Lookup(error.to_string()))),
+            Err(error) => return Err(decide::undecided(&error.into())),
         };
         Ok(Target { tagged: Some((repository, tag)), content })
     }
