@@ -20,7 +20,7 @@ const TOKENS_MAX: usize = 1024;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Ledger {
     tokens: BTreeMap<TokenId, Entry>,
-    /// The roots that each token pins. Older releases ignore this key, but would refuse a new one in an entry.
+    /// The roots that each token pins.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pins: BTreeMap<TokenId, Vec<Pin>>,
 }

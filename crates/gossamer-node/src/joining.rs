@@ -124,10 +124,6 @@ impl Joiner<'_> {
         match (Renewal::stored(identity.validity(), 0.0).next(OffsetDateTime::now_utc()), token) {
             (Step::Wait(_) | Step::Renew, _) => {}
             (Step::Reattest, token) => match (self.replace_expired(&identity).await, token) {
-                // Cores of 0.1.0 refuse one that is not valid yet. It will be in time.
-                (Err(JoinError::Refused(refusal)), _) if OffsetDateTime::now_utc() < ended => {
-                    warn!(%refusal, "Keeping the certificate until it is valid, or a core replaces it");
-                }
                 (Err(JoinError::Refused(refusal)), Some(token)) => {
                     warn!(%refusal, "The old certificate was not accepted, trying the token");
                     return self.reenter(token).await.map_err(advise);

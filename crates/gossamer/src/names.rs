@@ -16,8 +16,6 @@ use gossamer_oci::RepositoryName;
 use gossamer_oci::refusal::Code;
 use gossamer_server::api::{Repositories, RepositoriesQuery};
 use reqwest::Method;
-use reqwest::header::LINK;
-use serde::Deserialize;
 
 use self::meaning::{Meaning, format_of};
 pub(crate) use self::meaning::{literal, short, shortened};
@@ -31,12 +29,6 @@ pub(crate) struct Filter {
     pub(crate) repository: String,
     /// For the parameter `name`, which is more exact and takes the place of the other if the core has it.
     pub(crate) name: Option<String>,
-}
-
-/// A page of `/v2/_catalog`.
-#[derive(Deserialize)]
-struct Catalog {
-    repositories: Vec<RepositoryName>,
 }
 
 /// Expands patterns of repositories for tokens, rules and teams, and says so on standard error.
@@ -188,13 +180,9 @@ pub(crate) async fn search(api: &Api, words: &str) -> anyhow::Result<Vec<Reposit
     }
 }
 
-/// Like [`search`], at any core. A user who may not list sees nothing, and can still use the command.
+/// Like [`search`], but a user who may not list sees nothing, and can still use the command.
 async fn visible(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
-    let found = match search(api, word).await {
-        Err(error) if is_withheld(&error) => search_catalog(api, word).await,
-        found => found,
-    };
-    match found {
+    match search(api, word).await {
         Err(error) if is_withheld(&error) => Ok(Vec::new()),
         found => found,
     }
@@ -204,22 +192,6 @@ fn is_withheld(error: &anyhow::Error) -> bool {
     error
         .downcast_ref::<Failure>()
         .is_some_and(|failure| matches!(failure.class, Class::NotFound | Class::Refused))
-}
-
-/// For the first release's core, which cannot search.
-async fn search_catalog(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
-    let mut found = Vec::new();
-    let mut path = "/v2/_catalog".to_owned();
-    loop {
-        let answer = api.send(api.request(Method::GET, &path)).await?;
-        let has_more = answer.headers().contains_key(LINK);
-        let page: Catalog = answer.json().await.context("cannot read the core's catalog")?;
-        found.extend(page.repositories.iter().filter(|name| name.as_str().contains(word)).cloned());
-        match page.repositories.last() {
-            Some(last) if has_more => path = format!("/v2/_catalog?last={last}"),
-            Some(_) | None => return Ok(found),
-        }
-    }
 }
 
 /// Prints the remark, and returns the name.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use gossamer_agent::sidecar::Sidecar;
 use gossamer_events::subscription::Subscription;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use tokio::process::Command;
 
 use crate::bundled;
@@ -52,14 +52,7 @@ pub(crate) struct Description {
     pub version: String,
     #[serde(default)]
     pub media_types: Vec<String>,
-    /// None from an SDK before 0.4.0.
-    #[serde(default, deserialize_with = "present")]
-    pub subscribe: Option<Option<Subscription>>,
-}
-
-/// Tells a null from a missing key.
-fn present<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Option<Subscription>>, D::Error> {
-    Option::deserialize(value).map(Some)
+    pub subscribe: Option<Subscription>,
 }
 
 /// A line of `cargo build --message-format=json`, reduced to the program that was built.

@@ -12,10 +12,6 @@ use serde::Deserialize;
 use crate::Error;
 use teams::{TeamLimit, TeamShares};
 
-/// How far a format's settings may exceed a quota, so that a cache which has filled it can still be taken offline.
-/// Plugins before 0.4.0 need this, since they do not say that a change adds no content.
-const ROOM_FOR_SETTINGS: Usage = Usage { bytes: 64 << 10, manifests: 16, tags: 4 };
-
 /// A joint limit for several repositories. Omitted values are unlimited.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -69,11 +65,7 @@ impl Quotas {
     pub(crate) fn of(&self, repository: &RepositoryName) -> Vec<Limit> {
         let configured = self.configured.iter().filter(|quota| quota.is_for(repository));
         let limits = configured.map(|quota| Limit { quota: quota.clone(), team: None });
-        let mut limits: Vec<_> = limits.chain(self.teams().limit(repository)).collect();
-        if has_settings(repository) {
-            limits.iter_mut().for_each(|limit| limit.quota.raise(ROOM_FOR_SETTINGS));
-        }
-        limits
+        limits.chain(self.teams().limit(repository)).collect()
     }
 
     /// Whether any limits bytes.
@@ -90,20 +82,9 @@ impl Quotas {
     }
 }
 
-fn has_settings(repository: &RepositoryName) -> bool {
-    let name = repository.as_str();
-    name.starts_with("artifacts/") && (name.ends_with("/settings") || name.ends_with("/simple.index"))
-}
-
 // === impl Quota ===
 
 impl Quota {
-    fn raise(&mut self, by: Usage) {
-        self.bytes = self.bytes.map(|limit| limit.saturating_add(by.bytes));
-        self.manifests = self.manifests.map(|limit| limit.saturating_add(by.manifests));
-        self.tags = self.tags.map(|limit| limit.saturating_add(by.tags));
-    }
-
     pub(crate) fn is_for(&self, repository: &RepositoryName) -> bool {
         let Some(below) = &self.below else { return true };
         let rest = repository.as_str().strip_prefix(below.as_str());

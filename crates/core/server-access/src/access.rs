@@ -187,7 +187,7 @@ impl Access {
         Self { store: Store::of(registry), ..self }
     }
 
-    /// Records when access tokens were used, binds the names that older cores have left, and asks providers about users.
+    /// Records when access tokens were used, binds the names from before 0.4.0, and asks providers about users.
     pub async fn maintain(self: Arc<Self>, closing: CancellationToken) {
         tokio::join!(
             closing.run_until_cancelled(self.record_uses()),

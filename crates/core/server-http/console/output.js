@@ -43,7 +43,6 @@ export class Output {
     if (this.#isComplete) return;
     const answer = await send(`${this.#path}/log?from=${this.#end}&last=${SHOWN_BYTES_MAX}&earlier=${earlier}`);
     const more = new Uint8Array(await answer.arrayBuffer());
-    // A plugin of an earlier release ignores `last`.
     const offset = Number(answer.headers.get("log-offset") ?? this.#end);
     const joined = await new Blob(offset === this.#end ? [this.#bytes, more] : [more]).arrayBuffer();
     this.#bytes = new Uint8Array(joined.slice(-SHOWN_BYTES_MAX));

@@ -46,7 +46,7 @@ export function address(about, hasRest) {
  * @param {string} [guarded] The name of its guard, which for a prefix is a pattern. @returns {Promise<Content>} */
 export async function overview(session, about, groups, guarded = about.repository) {
   /** @type {Promise<Known>} */
-  const reading = about.plugin ? ofPlugin(session, about) : ofImages(session, about);
+  const reading = about.plugin ? ofPlugin(about) : ofImages(session, about);
   const [known, guards, serving] = await Promise.all([
     reading.catch((error) => /** @type {Known} */ ({ error: messageOf(error) })),
     guardsOf(session, about.repository).catch((error) => `Cannot read them: ${messageOf(error)}`),
@@ -105,12 +105,9 @@ async function ofImages(session, about) {
   };
 }
 
-/** Formats tell every reader. @param {Session} session @param {Repository} about @returns {Promise<Known>} */
-async function ofPlugin(session, about) {
-  if (about.source === "mirror") {
-    // Before 0.4.0 such a plugin shows no settings, but the core reads them.
-    return (await formatSettings(about)) ?? { upstream: (await resourceOf(session, about.repository))?.upstream?.url };
-  }
+/** Formats tell every reader. @param {Repository} about @returns {Promise<Known>} */
+async function ofPlugin(about) {
+  if (about.source === "mirror") return (await formatSettings(about)) ?? {};
   const [settings, keep] = await Promise.all([formatSettings(about), retentionOf(about)]);
   return { ...settings, keep };
 }

@@ -7,6 +7,7 @@ mod error;
 pub mod evicting;
 mod implied;
 mod lifetimes;
+mod migrations;
 pub mod own;
 mod relaying;
 mod returning;

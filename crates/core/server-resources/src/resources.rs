@@ -15,6 +15,7 @@ mod images;
 mod in_force;
 mod keep;
 mod keys;
+mod migrations;
 mod mirrors;
 mod names;
 mod omissions;

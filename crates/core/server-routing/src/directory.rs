@@ -8,6 +8,7 @@ mod canary_events;
 mod catalog;
 mod comparing;
 mod interests;
+mod migrations;
 mod parts;
 mod pull;
 mod reach;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, header};
-use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use gossamer_sdk::files::calls::supplied::Serve;
 use gossamer_sdk::{ClientError, Digest, RegistryClient, RepositoryName, Tag};
@@ -137,11 +137,11 @@ impl Rendered {
 }
 
 impl Blob<'_> {
-    /// Has the core serve it. This is also a redirect, since a client can pass the request's header through an older core.
+    /// Has the core serve it.
     pub(super) fn leave_to_core(self, tag: Option<Tag>) -> Result<Response> {
         let modified = self.last_modified();
         let Self { part, digest, content_type, .. } = self;
-        let mut response = Redirect::temporary(&format!("/v2/{part}/blobs/{digest}")).into_response();
+        let mut response = StatusCode::NO_CONTENT.into_response();
         let file = serde_json::to_string(&Serve { part, tag, digest }).map_err(Error::internal)?;
         set(&mut response, HeaderName::from_static(Serve::HEADER), &file);
         set(&mut response, header::CONTENT_TYPE, &content_type);

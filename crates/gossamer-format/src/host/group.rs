@@ -9,6 +9,7 @@ mod findings;
 mod indexes;
 mod member;
 mod merging;
+mod migrations;
 mod namespaces;
 mod owners;
 mod records;

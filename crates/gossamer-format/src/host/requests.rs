@@ -150,10 +150,6 @@ impl Shared {
             headers: headers.collect(),
             ..Request::default()
         };
-        // An older core leaves it there.
-        if let Some(name) = &self.description.token_header {
-            request.headers.remove(&name.to_lowercase());
-        }
         request.user = percent_decode_str(request.header("gossamer-user")).decode_utf8_lossy().into_owned();
         request.url = match request.header("gossamer-repository-url") {
             "" => format!("{}/{name}", request.header("gossamer-base-url").trim_end_matches('/')),

@@ -102,7 +102,7 @@ impl Key {
 
     fn parse(text: &str) -> Self {
         let keys = SecretKeys::parse(text, OffsetDateTime::now_utc()).ok();
-        // Otherwise the hash is the one that 0.2.0 has stored with its indexes.
+        // Stored indexes name this hash, so it must change only if the text or the signing subkeys do.
         let rotated = keys.as_ref().filter(|keys| keys.has_rotated());
         let signers = rotated.map(|keys| keys.fingerprints().concat()).unwrap_or_default();
         Self { hash: hashed(&format!("{text}{signers}")), keys }

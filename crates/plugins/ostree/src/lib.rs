@@ -7,6 +7,7 @@ mod format;
 mod hosted;
 mod key_change;
 mod keys;
+mod migrations;
 mod mirror;
 mod notices;
 mod object;

@@ -13,12 +13,13 @@ use gossamer_sdk::lifecycle::is_snapshot;
 use crate::delta::{Delta, Deltas};
 use crate::format::Repository;
 use crate::keys::Signer;
+use crate::migrations;
 use crate::notices::{ADVICE, Notice, Notices};
 use crate::object::Id;
 use crate::plan::{Choice, Key, Origin, Situation};
 use crate::refs::{self, Refs};
 use crate::store::{AT_ONCE, Blob, Edit, Facts, Store, Synced};
-use crate::summaries::{self, FIXED, INDEX, INDEX_SIGNATURE, SIGNATURE, SUMMARY, Source as _, Summaries};
+use crate::summaries::{self, FIXED, SIGNATURE, SUMMARY, Source as _, Summaries};
 use crate::summary::{self, COLLECTION, Summary};
 use crate::variant::{Dictionary, write_text};
 use crate::walk::keep_complete;
@@ -110,7 +111,7 @@ impl Publisher {
         Ok(plan.warning)
     }
 
-    /// For a new owner: recalls the last warning, and removes an index that a plugin of an earlier release has left behind.
+    /// For a new owner: recalls the last warning, and migrates the repository.
     pub(crate) async fn take_over(&self, store: &Store) -> Result<(), ApiError> {
         if is_snapshot(store.context(), &store.repository).await? {
             return Ok(());
@@ -118,13 +119,7 @@ impl Publisher {
         if let Some(warning) = store.facts(SUMMARY).await?.warning {
             self.notices.set(&store.repository, Notice::Warning(warning));
         }
-        // Found first, so that the removal fails if a new index is published meanwhile.
-        let index = store.find_all(vec![INDEX.to_owned(), INDEX_SIGNATURE.to_owned()]).await?;
-        if index.is_empty() || Summaries::read(store).await?.index_fault.is_none() {
-            return Ok(());
-        }
-        let edits: Vec<_> = index.into_iter().map(|(path, file)| Edit::remove(path, file.manifest)).collect();
-        store.apply(&edits).await
+        migrations::remove_faulty_index(store).await
     }
 
     fn lock(&self, repository: &Repository) -> Arc<tokio::sync::Mutex<()>> {

@@ -29,9 +29,6 @@ pub(crate) struct ProjectPage {
     #[serde(default)]
     versions: Vec<String>,
     files: Vec<Entry>,
-    /// Files that an upstream has ceased to list, for their dates. Only in pages that 0.2.0 has stored.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    unlisted: Vec<Entry>,
 }
 
 /// The page of a repository, with its projects.
@@ -68,9 +65,6 @@ pub(crate) struct Entry {
     pub(crate) size: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) upload_time: Option<String>,
-    /// When the upstream first listed a file that has no time of upload. Only in pages that 0.2.0 has stored.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "time::serde::rfc3339::option")]
-    pub(crate) first_seen: Option<OffsetDateTime>,
     /// Whether the file's metadata is available at its URL with `.metadata` appended, and the hashes of that metadata.
     #[serde(default, skip_serializing_if = "FlagOr::is_no")]
     pub(crate) core_metadata: FlagOr<HashList>,
@@ -104,7 +98,6 @@ impl ProjectPage {
             name: project.to_string(),
             versions: versions.iter().map(ToString::to_string).collect(),
             files,
-            unlisted: Vec::new(),
         }
     }
 
@@ -120,10 +113,6 @@ impl ProjectPage {
         &self.versions
     }
 
-    pub(crate) fn ever_listed(&self) -> impl Iterator<Item = &Entry> {
-        self.files.iter().chain(&self.unlisted)
-    }
-
     /// The page with the current entries of these tags, none for a tag without a file, in place of the old ones.
     pub(crate) fn with(&self, project: &Project, changed: BTreeMap<Tag, Option<Entry>>) -> Self {
         let is_changed = |name: &str| filename::tag(name).is_some_and(|tag| changed.contains_key(&tag));
@@ -134,10 +123,8 @@ impl ProjectPage {
 
     /// The page for clients, with URLs of the files below its own.
     pub(crate) fn relative(mut self) -> Self {
-        self.unlisted.clear();
         for entry in &mut self.files {
             entry.url = relative(&entry.filename);
-            entry.first_seen = None;
         }
         self
     }
@@ -185,12 +172,10 @@ impl Entry {
         self.filename.parse::<FileName>().ok().map(|name| name.version)
     }
 
-    /// The time of its upload, which is in UTC if it has no zone, or else its first sighting.
+    /// The time of its upload, which is in UTC if it has no zone.
     pub(crate) fn published(&self) -> Option<OffsetDateTime> {
         let parse = |text: &str| OffsetDateTime::parse(text, &Rfc3339).ok();
-        let uploaded =
-            self.upload_time.as_ref().and_then(|text| parse(text).or_else(|| parse(&format!("{text}Z"))));
-        uploaded.or(self.first_seen)
+        self.upload_time.as_ref().and_then(|text| parse(text).or_else(|| parse(&format!("{text}Z"))))
     }
 
     fn write_link(&self, html: &mut String) {
@@ -231,7 +216,6 @@ impl From<&File> for Entry {
             requires_python: requires_python.clone(),
             size: Some(content.size),
             upload_time: file::written(*uploaded),
-            first_seen: None,
             core_metadata: metadata.map_or(FlagOr::Flag(false), |blob| FlagOr::More(hashes(&blob.digest))),
             yanked: match yanked {
                 None => FlagOr::Flag(false),

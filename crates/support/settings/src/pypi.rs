@@ -47,7 +47,6 @@ pub fn read(mut fields: Map<String, Value>) -> Result<Settings, Invalid> {
 pub fn shown(settings: &Settings) -> Map<String, Value> {
     let mut fields = json!(settings).as_object().cloned().unwrap_or_default();
     fields.remove("options");
-    // 0.2.0 refuses this key.
     if settings.merged.is_empty() {
         fields.remove("merged");
     }

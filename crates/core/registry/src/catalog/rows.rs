@@ -21,7 +21,7 @@ struct Table {
 
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
-/// and its cores, as do `orphans`, `collected` and `confirmations`; the tables of what was deleted, whose blobs are
+/// and its cores, as do `orphans` and `confirmations`; the tables of what was deleted, whose blobs are
 /// not copied; and `totals`, which are summed again.
 const TABLES: [Table; 31] = [
     Table {

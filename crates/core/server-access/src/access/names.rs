@@ -4,19 +4,15 @@
 
 mod bound;
 mod grants;
+mod migrations;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
 use futures::future::try_join_all;
-use tokio::time::sleep;
 
 use self::bound::BoundName;
 use super::access_tokens::AccessToken;
 use super::sso::SignedIn;
-use super::store::{Record, Stored};
 use super::{Access, Refusal, RefusalKind, StoreError, now};
 
 /// A second attempt finds the outcome of the first. A further one is needed only if an administrator came between.
@@ -24,8 +20,6 @@ const ATTEMPTS_MAX: usize = 4;
 
 /// Names that are opened at the same time, which lets the catalog commit them together.
 const PARALLEL_MAX: usize = 32;
-
-const ADOPT_AGAIN: Duration = Duration::from_secs(60);
 
 // === requests ===
 
@@ -82,56 +76,6 @@ impl Access {
     /// Whether what was done under the name at `time` may have been another person's doing.
     pub(super) async fn has_passed_on(&self, name: &str, time: u64) -> Result<bool, StoreError> {
         Ok(self.store.recent::<BoundName>(name).await?.is_some_and(|bound| bound.was_opened_after(time)))
-    }
-}
-
-// === names from before there were bindings ===
-
-impl Access {
-    /// Binds the names that the catalog knows, before their sign-ins and tokens expire and take that knowledge along.
-    pub(super) async fn adopt_names(&self) {
-        while !self.rules.load().providers.is_empty() && self.adopt_names_once().await.is_err() {
-            sleep(ADOPT_AGAIN).await;
-        }
-    }
-
-    async fn adopt_names_once(&self) -> Result<(), StoreError> {
-        let mut names = self.owners::<SignedIn>().await?;
-        names.extend(self.owners::<AccessToken>().await?);
-        for name in names.iter().filter(|name| name.starts_with("oidc/")) {
-            self.bound_name(name).await?;
-        }
-        Ok(())
-    }
-
-    async fn owners<T: Record>(&self) -> Result<BTreeSet<String>, StoreError> {
-        let mut owners = BTreeSet::new();
-        let mut after = String::new();
-        loop {
-            let page = self.store.page::<T>(None, &after).await?;
-            let Some(last) = page.last() else { return Ok(owners) };
-            after.clone_from(&last.id);
-            owners.extend(page.iter().map(|stored| stored.record.owner().to_owned()));
-        }
-    }
-
-    /// A name without a record is first bound to whoever is known to have had it last.
-    async fn bound_name(&self, name: &str) -> Result<Option<Stored<BoundName>>, StoreError> {
-        if let Some(stored) = self.store.get(name).await? {
-            return Ok(Some(stored));
-        }
-        let Some(person) = self.last_person(name).await? else { return Ok(None) };
-        self.store.insert(name, &BoundName::first(name, &person)).await?;
-        self.store.get(name).await
-    }
-
-    async fn last_person(&self, name: &str) -> Result<Option<String>, StoreError> {
-        if let Some(stored) = self.store.get::<SignedIn>(name).await? {
-            return Ok(Some(stored.record.stamp));
-        }
-        let tokens = self.store.page::<AccessToken>(Some(name), "").await?;
-        let newest = tokens.into_iter().max_by_key(|stored| stored.record.created);
-        Ok(newest.map(|stored| stored.record.stamp))
     }
 }
 

@@ -12,10 +12,9 @@ use time::OffsetDateTime;
 
 use super::repositories::Repository;
 use super::stamp::Stamp;
-use super::state::State;
 use super::undone::{self, ChangesSince};
 use super::writing::Writing;
-use super::{Client, Document, Error, Kind, Resources, images};
+use super::{Client, Document, Error, Kind, Resources, migrations};
 
 /// The entries of the history that are read at once. One can have a team with thousands of members.
 const PAGE: usize = 200;
@@ -25,15 +24,6 @@ const ENTRIES_MAX: usize = 200_000;
 
 /// What a refusal lists. A dry run has all.
 const LINES_MAX: usize = 20;
-
-/// The first release that exports `only_fixed` and `hide_refused`.
-const EXPORTS_GUARD_SWITCHES: [u64; 2] = [0, 4];
-
-/// The first release that exports groups, hosts and immutable tags of images.
-const EXPORTS_IMAGE_SETTINGS: [u64; 2] = [0, 4];
-
-/// The first release that exports plugins.
-const EXPORTS_PLUGINS: [u64; 2] = [0, 4];
 
 /// Keeps the history, which has a change of a format's settings only a moment after it was made.
 pub trait Recorder: Sync {
@@ -79,12 +69,9 @@ impl Resources {
         let stamp: Option<Stamp> = call.resources.stamp.as_deref().map(str::parse).transpose()?;
         let mut wanted = Document::all(call.resources);
         check_documents(&wanted)?;
-        if !stamp.as_ref().is_some_and(|stamp| stamp.is_since(EXPORTS_IMAGE_SETTINGS)) {
-            images::keep_later_settings(&mut wanted, &self.latest().await?.0);
-        }
+        let kinds = migrations::migrate(&mut wanted, stamp.as_ref(), &self.latest().await?.0);
         if call.prune && self.access.may_everywhere(client.principal(), Action::Administer).await {
             let mut unnamed = self.set_in_formats().await?;
-            // A rule of the configuration may take the place of theirs, and the plan must say so.
             let rules = self.latest().await?.keep_rules();
             unnamed.extend(rules.by_name.into_keys().filter(|name| !rules.caches.contains(name)));
             for named in wanted.iter().filter_map(Document::as_repository) {
@@ -92,11 +79,8 @@ impl Resources {
             }
             wanted.extend(unnamed.iter().map(|name| Repository::unset(name)));
         }
-        if !stamp.as_ref().is_some_and(|stamp| stamp.is_since(EXPORTS_GUARD_SWITCHES)) {
-            keep_switches(&mut wanted, &self.latest().await?.0);
-        }
         let agreed = call.undo.into_iter().collect();
-        let pruned = if call.prune { kinds_of_file(stamp.as_ref(), &wanted) } else { Vec::new() };
+        let pruned = if call.prune { kinds } else { Vec::new() };
         let applying = Applying { pruned, is_dry_run: call.dry_run, stamp, agreed, recorder };
         self.write(client, &wanted, Writing::Apply(&applying)).await
     }
@@ -175,25 +159,6 @@ impl Resources {
             }
         }
         Ok(since)
-    }
-}
-
-/// A file of an earlier release has no plugins because it could have none, so it deletes none.
-fn kinds_of_file(stamp: Option<&Stamp>, wanted: &[Document]) -> Vec<Kind> {
-    let knows_plugins = stamp.is_some_and(|stamp| stamp.is_since(EXPORTS_PLUGINS))
-        || wanted.iter().any(|document| document.kind() == Kind::Plugin);
-    Kind::ALL.into_iter().filter(|kind| knows_plugins || *kind != Kind::Plugin).collect()
-}
-
-/// A file of an earlier release lacks them because it could not have them.
-fn keep_switches(wanted: &mut [Document], state: &State) {
-    for document in wanted {
-        if let Document::Guard(guard) = document
-            && let Some(present) = state.guard(&guard.name)
-        {
-            guard.hide_refused |= present.hide_refused;
-            guard.only_fixed |= present.only_fixed && guard.judges_vulnerabilities();
-        }
     }
 }
 

@@ -22,7 +22,6 @@ const RETENTION: &str = "/retention";
 
 /// The key of the URL among a format's settings.
 pub(super) const UPSTREAM: &str = "upstream";
-const RELISTED: &str = "relisted";
 
 pub(super) type Values = BTreeMap<String, Value>;
 
@@ -164,9 +163,8 @@ impl FormatPart {
         if wanted.settings.contains_key(UPSTREAM) {
             return Err(Error::invalid("the upstream belongs in upstream.url, not in settings"));
         }
-        // A file of an earlier release lacks it because it could not have it.
-        if matches!(knowledge, Knowledge::Unknown) {
-            settings.extend(stored.settings.get(RELISTED).map(|names| (RELISTED.to_owned(), names.clone())));
+        if knowledge == Knowledge::Unknown {
+            settings.extend(super::migrations::later_format_settings(&stored.settings));
         }
         settings.extend(wanted.settings.clone());
         settings.insert(UPSTREAM.to_owned(), json!(wanted.upstream.as_ref().map(|it| &it.url)));

@@ -11,13 +11,10 @@ use super::draft::{Caller, Draft};
 use super::formats::Client;
 use super::repositories::{is_of_format, parse_name};
 use super::state::State;
-use super::{Document, Error, Kind, Resources};
+use super::{Error, Kind, Resources};
 
 /// Each push of a new name looks through all of them.
 const GROUPS_MAX: usize = 256;
-
-/// The settings of a cache that files of earlier releases lack.
-const LATER_CACHE_KEYS: [&str; 3] = ["age_exceptions", "minimum_age_seconds", "offline"];
 
 impl State {
     fn image_settings(&self) -> impl Iterator<Item = (&str, ImageSettings)> {
@@ -89,20 +86,6 @@ pub(super) fn check(wanted: &api::RepositoryResource) -> Result<ImageSettings, E
         return Err(Error::invalid("a cache or a group has no tags of its own to make immutable"));
     }
     Ok(settings)
-}
-
-/// A file of an earlier release lacks these settings because it could not have them.
-pub(super) fn keep_later_settings(wanted: &mut [Document], state: &State) {
-    for document in wanted {
-        let Document::Repository(repository) = document else { continue };
-        let Some(present) = state.repository(&repository.name) else { continue };
-        let is_cache = repository.upstream.is_some();
-        let is_later =
-            |key: &str| ImageSettings::KEYS.contains(&key) || (is_cache && LATER_CACHE_KEYS.contains(&key));
-        for (key, value) in present.settings.iter().filter(|(key, _)| is_later(key)) {
-            repository.settings.entry(key.clone()).or_insert(value.clone());
-        }
-    }
 }
 
 impl Resources {

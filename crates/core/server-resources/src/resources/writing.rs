@@ -9,10 +9,7 @@ use super::mirrors::Knowledge;
 use super::repositories::{is_of_format, parse_name};
 use super::users::Passwords;
 use super::webhooks::has_secret_url;
-use super::{Document, Error, Kind, Request, Resources};
-
-/// The first release that exports the settings of yum, ostree and mirror.
-const EXPORTS_MIRRORS: [u64; 2] = [0, 4];
+use super::{Document, Error, Kind, Request, Resources, migrations};
 
 /// How a repository's settings are written.
 #[derive(Clone, Copy, Debug, Default)]
@@ -140,7 +137,7 @@ impl Resources {
         }
         let knowledge = match writing {
             _ if expected.is_some() => Knowledge::Present,
-            Writing::Apply(Applying { stamp: Some(stamp), .. }) if stamp.is_since(EXPORTS_MIRRORS) => {
+            Writing::Apply(applying) if migrations::is_complete(applying.stamp.as_ref()) => {
                 Knowledge::Exported
             }
             Writing::Put(_) | Writing::Apply(_) => Knowledge::Unknown,

@@ -60,13 +60,6 @@ pub(super) async fn load(registry: &Registry) -> Result<Records, Error> {
             records.extend(plugin.map(|plugin| (plugin, parse(row))));
         }
     }
-    // Earlier releases wrote no records, but their event log names the plugins that subscribe to it.
-    for (subscriber, _) in registry.low_water_marks().await? {
-        if let Some(plugin) = subscriber.plugin() {
-            let record = records.entry(plugin).or_default();
-            *record = record.merge(&Record::name_only());
-        }
-    }
     Ok(records)
 }
 

@@ -23,8 +23,6 @@ use crate::host::store::{OWNERS, Repository, hashed, query};
 use crate::host::{Hosting, Shared};
 use crate::{Error, Facts, File, Result};
 
-/// How many further records 0.4.0 has written for one name, each after the owner before had left the group.
-const SUCCESSORS_MAX: usize = 16;
 /// Clients may record names while a change of the settings does.
 const ATTEMPTS_MAX: usize = 5;
 
@@ -46,7 +44,7 @@ struct HasRecords {
 /// A record as the registry has it.
 #[derive(Clone)]
 pub(super) struct Stored {
-    file: String,
+    pub(super) file: String,
     manifest: Digest,
     pub(super) mark: Mark,
 }
@@ -111,33 +109,29 @@ impl Group {
         self.members.iter().rev().filter(|member| member.keeps_records && member.admits(package)).collect()
     }
 
-    /// When an owner left, 0.4.0 let another take the name and wrote a further record. Builds rely on that one.
     async fn record_of(
         &self,
         group: &Member,
         name: &str,
         listed: Option<&AllRecords>,
     ) -> Result<Option<Stored>> {
-        let mut file = file_name(name);
-        let mut last = None;
-        for _ in 0..=SUCCESSORS_MAX {
-            let stored = match listed {
-                Some(listed) => listed.get(&group.repository).and_then(|records| records.get(&file)).cloned(),
-                None => {
-                    let row = self.host.row(group.repository.metadata(), &file).await?;
-                    row.as_ref().map(Stored::read).transpose()?
-                }
-            };
-            let Some(stored) = stored else { break };
-            match &stored.mark {
-                Mark::Publisher(owner) if stored.mark.find(&self.members, name).is_none() => {
-                    file = file_name(&format!("{file} {owner}"));
-                }
-                Mark::Publisher(_) | Mark::Upstream { .. } => return Ok(Some(stored)),
-            }
-            last = Some(stored);
+        let Some(stored) = self.record_in_file(group, &file_name(name), listed).await? else {
+            return Ok(None);
+        };
+        self.last_successor(group, name, stored, listed).await.map(Some)
+    }
+
+    pub(super) async fn record_in_file(
+        &self,
+        group: &Member,
+        file: &str,
+        listed: Option<&AllRecords>,
+    ) -> Result<Option<Stored>> {
+        if let Some(listed) = listed {
+            return Ok(listed.get(&group.repository).and_then(|records| records.get(file)).cloned());
         }
-        Ok(last)
+        let row = self.host.row(group.repository.metadata(), file).await?;
+        row.as_ref().map(Stored::read).transpose()
     }
 }
 
@@ -424,6 +418,6 @@ fn source_file(file: &str) -> String {
     format!("{FILES}{}", hashed(file))
 }
 
-fn file_name(package: &str) -> String {
+pub(super) fn file_name(package: &str) -> String {
     format!("{OWNERS}{}", hashed(package))
 }

@@ -9,10 +9,10 @@ use crate::{File, Kind};
 
 /// By file. None is ever removed, or a file that is missing from one answer would be young again.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct Dates(BTreeMap<String, Date>);
+pub(super) struct Dates(pub(super) BTreeMap<String, Date>);
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
-struct Date {
+pub(super) struct Date {
     #[serde(with = "time::serde::rfc3339")]
     time: OffsetDateTime,
     #[serde(with = "time::serde::rfc3339")]
@@ -23,21 +23,14 @@ struct Date {
     is_open: bool,
 }
 
+impl Date {
+    /// The date of a file that counts as published when it was first seen.
+    pub(super) fn of_sighting(seen: OffsetDateTime) -> Self {
+        Self { time: seen, seen, is_late: false, is_open: false }
+    }
+}
+
 impl Dates {
-    pub(super) fn of_sightings(sightings: &[(File, OffsetDateTime)]) -> Self {
-        let date = |seen| Date { time: seen, seen, is_late: false, is_open: false };
-        Self(sightings.iter().map(|(file, seen)| (key(file), date(*seen))).collect())
-    }
-
-    /// Gives each file the date of its version, for an index of 0.2.0.
-    pub(super) fn copy_to_files(&mut self, files: &[File]) {
-        for file in files {
-            if let Some(date) = self.0.get(&version_key(file)).copied() {
-                self.0.entry(key(file)).or_insert(date);
-            }
-        }
-    }
-
     /// Notes the files that are new and have no time that can be trusted.
     pub(super) fn see(&mut self, files: &[File], now: OffsetDateTime, is_late: bool, authors_choose: bool) {
         for file in files.iter().filter(|file| !file.version.is_empty() && file.kind != Kind::Pointer) {
@@ -83,7 +76,7 @@ impl Dates {
 }
 
 /// Other content under the same name is another file.
-fn key(file: &File) -> String {
+pub(super) fn key(file: &File) -> String {
     let checksum = file.checksums.values().next().map_or("", String::as_str);
     format!("{} {} {checksum:.32}", file.version, file.name)
 }
@@ -109,18 +102,6 @@ mod tests {
         let files = [file("same", "a"), file("changed", "c"), file("added", "d")];
         dates.see(&files, day(3), true, false);
         assert_eq!(files.map(|file| dates.time(&file)), [1, 3, 3].map(|number| Some(day(number))));
-    }
-
-    #[test]
-    fn the_date_that_0_2_0_has_for_a_version_holds_for_its_files() {
-        let time = "1970-01-01T00:00:00Z";
-        let released =
-            serde_json::json!({ "p 1": { "time": time, "seen": time, "is_late": true, "is_open": false } });
-        let mut dates: Dates = serde_json::from_value(released).unwrap();
-        let files = [File::new("a", "p", "1")];
-        dates.copy_to_files(&files);
-        dates.see(&files, OffsetDateTime::now_utc(), true, true);
-        assert_eq!(dates.time(&files[0]), Some(OffsetDateTime::UNIX_EPOCH));
     }
 
     #[test]

@@ -112,7 +112,6 @@ fn entry(file: &File, base: &Url) -> Option<Entry> {
         requires_python: text(&file.requires_python),
         size: file.size.as_u64(),
         upload_time: text(&file.upload_time),
-        first_seen: None,
         core_metadata,
         yanked: text(&file.yanked)
             .map_or(FlagOr::Flag(file.yanked.is_string() || file.yanked == true), FlagOr::More),

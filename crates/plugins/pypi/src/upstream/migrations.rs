@@ -4,11 +4,30 @@ use axum::body::to_bytes;
 use gossamer_format::Result;
 use gossamer_format::embedded::{Cached, ReleasedIndex, Storage as _};
 use gossamer_sdk::Reference;
+use serde::Deserialize;
+use time::OffsetDateTime;
 
 use super::storage::tag;
 use super::{Stored, format};
 use crate::error::ApiError;
-use crate::page::{PAGE_BYTES_MAX, ProjectPage};
+use crate::page::{Entry, PAGE_BYTES_MAX};
+
+#[derive(Deserialize)]
+pub(super) struct StoredPage {
+    files: Vec<StoredEntry>,
+    /// The files that the upstream had ceased to list, for their dates.
+    #[serde(default)]
+    unlisted: Vec<StoredEntry>,
+}
+
+#[derive(Deserialize)]
+struct StoredEntry {
+    #[serde(flatten)]
+    entry: Entry,
+    /// When the upstream first listed a file that has no time of upload.
+    #[serde(default, rename = "first-seen", with = "time::serde::rfc3339::option")]
+    first_seen: Option<OffsetDateTime>,
+}
 
 impl Stored {
     /// It is a file without a name.
@@ -24,9 +43,13 @@ impl Stored {
     }
 }
 
-pub(super) fn index_of(project: &str, page: &ProjectPage) -> Result<ReleasedIndex> {
-    let sighted: Vec<_> = page.ever_listed().filter(|entry| entry.first_seen.is_some()).cloned().collect();
-    let sighted = format::files(project, &sighted)?.into_iter();
-    let sightings = sighted.filter_map(|file| file.published.map(|seen| (file, seen))).collect();
-    Ok(ReleasedIndex { files: format::files(project, page.files())?, sightings })
+pub(super) fn index_of(project: &str, page: &StoredPage) -> Result<ReleasedIndex> {
+    let mut sightings = Vec::new();
+    for StoredEntry { entry, first_seen } in page.files.iter().chain(&page.unlisted) {
+        let Some(seen) = *first_seen else { continue };
+        let seen = entry.published().unwrap_or(seen);
+        sightings.extend(format::files(project, [entry])?.into_iter().map(|file| (file, seen)));
+    }
+    let files = format::files(project, page.files.iter().map(|stored| &stored.entry))?;
+    Ok(ReleasedIndex { files, sightings })
 }

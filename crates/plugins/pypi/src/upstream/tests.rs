@@ -149,11 +149,11 @@ fn a_pattern_that_cannot_match_is_refused() {
 fn a_page_of_0_2_0_keeps_its_first_sightings() {
     let entry = |name: &str| json!({ "filename": name, "url": "https://a.example/a", "hashes": {}, "first-seen": "2026-01-01T00:00:00Z" });
     let page = json!({ "name": "demo", "files": [entry("demo-1.zip")], "unlisted": [entry("demo-2.zip")] });
-    let page: ProjectPage = serde_json::from_value(page).unwrap();
+    let page = serde_json::from_value(page).unwrap();
     let index = super::migrations::index_of("demo", &page).unwrap();
     let first = datetime!(2026-01-01 0:00 UTC);
     let sightings: Vec<_> =
         index.sightings.iter().map(|(file, seen)| (file.version.as_str(), *seen)).collect();
     assert_eq!((index.files.len(), sightings), (1, vec![("1", first), ("2", first)]));
-    assert!(!serde_json::to_string(&page.relative()).unwrap().contains("first-seen"));
+    assert!(!serde_json::to_string(&index.files).unwrap().contains("first-seen"));
 }

@@ -10,10 +10,9 @@ use crate::catalog::sql_catalog::SqlCatalog;
 use crate::index::Index;
 
 /// Tables that are not copied, and the log, which is a single row.
-const LEFT_BEHIND: [&str; 18] = [
+const LEFT_BEHIND: [&str; 17] = [
     "binding",
     "blobs",
-    "collected",
     "confirmations",
     "deleted_manifests",
     "deleted_references",

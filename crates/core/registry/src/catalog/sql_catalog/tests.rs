@@ -75,3 +75,16 @@ fn the_schema_passes_an_integrity_check() {
     let synchronous: i64 = connection.query_row("PRAGMA synchronous", [], |row| row.get(0)).unwrap();
     assert_eq!((mode.as_str(), synchronous), ("wal", 2), "2 is FULL");
 }
+
+#[test]
+fn the_migration_records_the_plugins_that_only_the_event_log_names() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut catalog = super::connect(&directory.path().join("catalog.db")).unwrap();
+    migrate::migrate_to(&catalog, 10).unwrap();
+    let subscribers = "INSERT INTO low_water_marks VALUES ('yum', 1), ('sink:ci', 1)";
+    catalog.connection.execute_batch(subscribers).unwrap();
+    migrate::migrate(&mut catalog).unwrap();
+    let keys = "SELECT group_concat(key) FROM credentials";
+    let keys: String = catalog.connection.query_row(keys, [], |row| row.get(0)).unwrap();
+    assert_eq!(keys, "plugin/yum");
+}

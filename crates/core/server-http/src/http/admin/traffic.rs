@@ -15,7 +15,6 @@ pub(super) async fn show(State(admin): State<Arc<Admin>>, head: Parts) -> Json<a
     let own = metrics::rendered().map(|text| count(admin.cluster.node().to_string(), &text));
     let others = other_cores::ask::<api::Traffic>(&admin.cluster, &head).await.found;
     let cores: Vec<_> = own.into_iter().chain(others.into_iter().flat_map(|other| other.cores)).collect();
-    // Also those of an earlier release, which do not know the call.
     let view = admin.cluster.view();
     let all = view.having(&Role::Core).map(|core| core.node.to_string());
     let unheard = all.filter(|node| cores.iter().all(|core| core.node != *node)).collect();

@@ -59,7 +59,7 @@ async fn of_sdk(file: &Path) -> anyhow::Result<Built> {
     let manifest = json!({ "name": name, "command": [format!("./{PROGRAM}")] });
     let packed = Packed::of(&manifest.to_string(), &vec![(PathBuf::from(PROGRAM), file.clone())])?;
     let archive = archive_of(&packed, version, Some(Platform::here()), media_types);
-    Ok(Built { name, archive, packed, runs: file.display().to_string(), subscription: subscribe })
+    Ok(Built { name, archive, packed, runs: file.display().to_string(), subscription: Some(subscribe) })
 }
 
 async fn for_sidecar(manifest: &Path, platform: Platform) -> anyhow::Result<Built> {

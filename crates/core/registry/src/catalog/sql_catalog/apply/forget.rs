@@ -171,10 +171,6 @@ fn expire(connection: &Connection, by: DeletedBy, before: OffsetDateTime) -> sql
         );
         count += connection.prepare_cached(&sql)?.execute(params![by.as_str(), microseconds(before)])?;
     }
-    if by == DeletedBy::Rule {
-        // Releases before 0.4.0 have recorded their clean-ups here.
-        connection.prepare_cached("DELETE FROM collected WHERE at < ?1")?.execute([microseconds(before)])?;
-    }
     Ok(Applied { count: count as u64, ..Applied::default() })
 }
 

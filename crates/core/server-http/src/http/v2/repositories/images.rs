@@ -126,7 +126,7 @@ impl Images {
         Ok((source, target))
     }
 
-    /// Refuses the name of a plugin's repository with 422. By that, released command lines learn to ask the plugin.
+    /// Refuses the name of a plugin's repository with 422.
     fn repository(&self, name: &str) -> Result<RepositoryName, Problem> {
         let directory = self.gateway.directory.snapshot();
         if let Some((first, _)) = name.split_once('/')
