@@ -40,7 +40,7 @@ fn naming(mesh: &TestMesh, part: &str, tag: Option<&str>, content: &str) -> Requ
 /// The status, and the code of a refusal or else the content.
 async fn outcome(request: RequestBuilder) -> String {
     let answer = request.send().await.unwrap();
-    assert!(!answer.headers().contains_key("gossamer-serve"));
+    assert!(!answer.headers().contains_key("gossamer-serve") && !answer.headers().contains_key("location"));
     let status = answer.status().as_u16();
     match answer.headers().get("gossamer-code") {
         Some(code) => format!("{status} {}", code.to_str().unwrap()),

@@ -74,17 +74,22 @@ struct Record {
 /// The device and the inode.
 type FileId = (u64, u64);
 
-fn parents_of(path: &Path) -> impl Iterator<Item = Option<FileId>> {
-    path.ancestors().skip(1).map(|parent| parent.metadata().ok().map(|about| (about.dev(), about.ino())))
+fn id_of(path: &Path) -> Option<FileId> {
+    path.metadata().ok().map(|about| (about.dev(), about.ino()))
+}
+
+/// A link whose target this process cannot see is not missing.
+fn is_missing(path: &Path) -> bool {
+    path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
 impl Record {
     /// A node with other mounts does not see every owner that exists. So the owner must be missing from the very directory
     /// that it was in.
     fn is_owner_gone(&self) -> bool {
-        let nearest = parents_of(&self.owner).zip(&self.parents).find(|(present, _)| present.is_some());
-        let is_same_directory = nearest.is_some_and(|(present, recorded)| present == *recorded);
-        is_same_directory && self.owner.try_exists().is_ok_and(|exists| !exists)
+        let mut parents = self.owner.ancestors().skip(1).zip(&self.parents);
+        let Some((nearest, recorded)) = parents.find(|(parent, _)| !is_missing(parent)) else { return false };
+        is_missing(&self.owner) && id_of(nearest) == *recorded
     }
 }
 
@@ -164,7 +169,8 @@ impl PrivatePaths {
             installed: whole(&self.installed),
         };
         let owner = std::path::absolute(owner)?;
-        let record = Record { parents: parents_of(&owner).collect(), owner, paths };
+        let parents = owner.ancestors().skip(1).map(id_of).collect();
+        let record = Record { owner, parents, paths };
         let name = Digest::sha256(record.owner.as_os_str().as_encoded_bytes()).to_string().replace(':', "-");
         let file = list.join(name).with_extension("json");
         let json = serde_json::to_vec(&record)?;
@@ -350,14 +356,20 @@ mod tests {
         let [lists, volume, covered] = ["lists", "volume", "covered"].map(|name| top.path().join(name));
         let core = volume.join("gossamer/core");
         fs::create_dir_all(&core).unwrap();
-        hiding(&[&core]).record_in(&lists, &core).unwrap();
+        let link = top.path().join("link");
+        std::os::unix::fs::symlink(volume.join("gossamer"), &link).unwrap();
+        let owners = [core, link.join("core"), link.clone()];
+        for owner in &owners {
+            hiding(&[owner]).record_in(&lists, owner).unwrap();
+        }
         // This is what a node sees that lacks the volume's mount.
         fs::rename(&volume, &covered).unwrap();
         fs::create_dir(&volume).unwrap();
         hiding(&[]).record_in(&lists, top.path()).unwrap();
-        assert_eq!(recorded(&lists).unwrap(), hiding(&[&core]).hidden);
+        assert_eq!(recorded(&lists).unwrap(), owners.into());
 
         fs::rename(&covered, &volume).unwrap();
+        fs::remove_file(link).unwrap();
         fs::remove_dir_all(volume.join("gossamer")).unwrap();
         hiding(&[]).record_in(&lists, top.path()).unwrap();
         assert!(recorded(&lists).unwrap().is_empty());

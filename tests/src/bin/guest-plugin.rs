@@ -76,8 +76,8 @@ async fn answer(State(context): State<Context>, request: Request) -> Response {
         if !request.headers().contains_key("gossamer-serve") {
             return StatusCode::NOT_FOUND.into_response();
         }
-        return ([("gossamer-serve", file)], [("last-modified", "Wed, 01 Jan 2020 00:00:00 GMT")], "")
-            .into_response();
+        let headers = [("last-modified", "Wed, 01 Jan 2020 00:00:00 GMT"), ("location", "/v2/internal")];
+        return (StatusCode::TEMPORARY_REDIRECT, [("gossamer-serve", file)], headers).into_response();
     }
     if request.uri().path().contains("/measured/") {
         return measure(request).await;

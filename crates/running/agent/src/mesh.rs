@@ -107,7 +107,7 @@ impl Mesh {
             return Ok(None); // the process has its own token, or reports what is missing
         }
         let token = self.enrol(claim).await?;
-        // A node of 0.1.0 that has a certificate ignores its token.
+        // A node whose token fails would go on with the certificate that does not suffice.
         Identity::forget(&data.join("identity")).map_err(|error| Chain(&error).to_string())?;
         Ok(Some(token))
     }

@@ -52,7 +52,7 @@ impl Access {
         Ok(())
     }
 
-    /// Whether the name is open or another person's. A core of 0.3.0 signs people in without asking.
+    /// Whether the name is open or another person's.
     pub(super) async fn has_lost_name(&self, name: &str, person: &str) -> Result<bool, StoreError> {
         let has_lost = self.store.recent::<BoundName>(name).await?.is_some_and(|bound| !bound.is_of(person));
         if has_lost {

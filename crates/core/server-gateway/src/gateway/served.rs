@@ -119,7 +119,7 @@ fn add_headers(response: &mut Response<Body>, of_plugin: &HeaderMap) {
             if has_content {
                 headers.insert(name, value.clone());
             }
-        } else if name != header::CONTENT_LENGTH {
+        } else if name != header::LOCATION && name != header::CONTENT_LENGTH {
             headers.entry(name).or_insert_with(|| value.clone());
         }
     }

@@ -379,16 +379,17 @@ mod tests {
         let registry = gossamer_registry::Config::new(directory.path()).open().await.unwrap();
         let record = r#"{"principals":["group/dev"],"repositories":["a"],"actions":["pull"]}"#;
         put_rule(&registry, "withdrawn", record).await;
-        let row = |name: &str, revision| ResourceRow {
+        let restored = ResourcesVersion::of(&registry.resources().await.unwrap()).newest();
+        let row = |name: &str, later| ResourceRow {
             kind: "rule".to_owned(),
             name: name.to_owned(),
-            revision,
+            revision: restored + later,
             record: record.to_owned(),
         };
         let cores = ["first", "second"].map(|name| Withdrawals::in_data(&directory.path().join(name)));
         for core in &cores {
-            core.save(&registry, &[row("lost", 7), row("deleted", 8)]).unwrap();
-            core.save(&registry, &[row("lost", 7)]).unwrap();
+            core.save(&registry, &[row("lost", 1), row("deleted", 2)]).unwrap();
+            core.save(&registry, &[row("lost", 1)]).unwrap();
         }
         for core in &cores {
             core.apply(&registry).await.unwrap();

@@ -332,7 +332,7 @@ impl Restorer {
         }
     }
 
-    /// Leaves the request for the tag of an image to the caller. An older core takes no date, so they must arrive in order.
+    /// Leaves the request for the tag of an image to the caller. Lists show the last one first, so they must arrive in order.
     async fn push(&self, Item { entry, found }: &Item) -> anyhow::Result<Option<RequestBuilder>> {
         if self.options.dry_run {
             return Ok(None);

@@ -81,10 +81,11 @@ fn the_migration_records_the_plugins_that_only_the_event_log_names() {
     let directory = tempfile::tempdir().unwrap();
     let mut catalog = super::connect(&directory.path().join("catalog.db")).unwrap();
     migrate::migrate_to(&catalog, 10).unwrap();
-    let subscribers = "INSERT INTO low_water_marks VALUES ('yum', 1), ('sink:ci', 1)";
+    let subscribers = "INSERT INTO low_water_marks VALUES ('yum', 1), ('sink:ci', 1);
+        INSERT INTO lane_cursors VALUES ('pypi', 'a', 1), ('yum', 'a', 1)";
     catalog.connection.execute_batch(subscribers).unwrap();
     migrate::migrate(&mut catalog).unwrap();
-    let keys = "SELECT group_concat(key) FROM credentials";
+    let keys = "SELECT group_concat(key ORDER BY key) FROM credentials";
     let keys: String = catalog.connection.query_row(keys, [], |row| row.get(0)).unwrap();
-    assert_eq!(keys, "plugin/yum");
+    assert_eq!(keys, "plugin/pypi,plugin/yum");
 }

@@ -11,4 +11,5 @@ DROP TABLE IF EXISTS collected;
 -- says that the plugin exists, and nothing else.
 INSERT INTO credentials (key, owner, record, expires)
 SELECT 'plugin/' || plugin, '', '{"last_good":{"since_ms":0,"announcement":null}}', 9223372036854775807
-FROM low_water_marks WHERE plugin NOT LIKE '%:%' ON CONFLICT DO NOTHING;
+FROM (SELECT plugin FROM low_water_marks UNION SELECT plugin FROM lane_cursors) subscribers
+WHERE plugin NOT LIKE '%:%' ON CONFLICT DO NOTHING;
