@@ -172,11 +172,11 @@ fn logins_are_those_of_the_files(site: &Site) {
 fn is_whole(site: &Site) {
     let plan = site.sh("gossamer apply -f registry.toml --dry-run --output json");
     let plan: serde_json::Value = serde_json::from_str(&plan).unwrap();
-    let changes = plan["changes"].as_array().unwrap();
-    let lose_their_login = changes.iter().all(|change| change["before"]["upstream"]["username"] == "cleo");
-    assert!(changes.len() == 5 && lose_their_login, "all else is as it was exported: {plan}");
-    let undone = plan["undone"].as_array().unwrap();
-    assert_eq!(undone.len(), 2 * 5, "`apply` asks first, for each URL and user name: {plan}");
+    assert_eq!(
+        plan["changes"],
+        serde_json::json!([]),
+        "all is as it was exported, and the carried logins stay"
+    );
     let rules = site.sh("gossamer rule list --output json | jq -r '[.rules[].name] | join(\" \")'");
     assert_eq!(rules.trim(), "admins notes-reads-all public rule-2 rule-3");
     let recorded = format!("{RECORDINGS}/{}/rights.txt", RAC0FD97B.directory);

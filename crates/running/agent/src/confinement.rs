@@ -453,7 +453,8 @@ impl Confining {
         let settings =
             rules.unsafe_settings.iter().map(|(name, setting)| format!("the process {name} {setting}"));
         let settings: Vec<_> = settings.collect();
-        let advice = "List what each needs in `expose` instead, and run `gossamer agent upgrade`.";
+        let advice = "List what each needs in `expose` instead, remove that setting or its line in the agent's file `exempt`, \
+            and run `gossamer agent upgrade`.";
         // Warning `unsafe-setting`: A process of an agent sees more than the system's files and what it was given.
         let unsafe_setting = (!settings.is_empty()).then(|| Finding::new("unsafe-setting", settings, advice));
         unsafe_setting.into_iter().chain(self.gaps(&rules).await).collect()

@@ -72,6 +72,11 @@ struct Carrying<'a> {
     writes: Vec<ResourceWrite>,
 }
 
+/// The name of the row that marks a repository's login for this origin as carried.
+pub(super) fn mark_of_login(repository: &str, origin: &str) -> String {
+    format!("login {}", Digest::sha256(json!([repository, origin]).to_string().as_bytes()))
+}
+
 // === impl Carried ===
 
 impl Carried {
@@ -265,10 +270,7 @@ impl Carrying<'_> {
         CarriedLogin { repository, server, is_upstream }: &CarriedLogin,
     ) -> Result<(), Error> {
         let wanted = origin(&server.url)?;
-        if !self.is_first_time(format!(
-            "login {}",
-            Digest::sha256(json!([repository, wanted]).to_string().as_bytes())
-        )) {
+        if !self.is_first_time(mark_of_login(repository, &wanted)) {
             return Ok(());
         }
         let present = self.draft.view().state.repository(repository).cloned().unwrap_or_default();

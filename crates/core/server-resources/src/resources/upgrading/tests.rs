@@ -2,6 +2,7 @@
 
 use gossamer_registry::management::ACCOUNT_LINE;
 
+use super::super::{Document, migrations};
 use super::*;
 
 const HASHES: [&str; 3] = [
@@ -173,6 +174,31 @@ fn a_login_of_the_catalog_comes_before_that_of_a_file() {
     assert_eq!(in_force.upstream("artifacts/yum/os").unwrap().username.unwrap(), "own");
     let expected = json!([{ "url": "rsync://b.example", "username": "file", "secret": "secret" }]);
     assert_eq!(json!(in_force.logins("artifacts/yum/os")), expected);
+}
+
+#[test]
+fn a_file_of_an_earlier_release_keeps_the_carried_logins_and_a_later_one_does_not() {
+    const NAME: &str = "artifacts/npm/proxy";
+    let login = |url: &str, is_upstream| CarriedLogin {
+        repository: NAME.to_owned(),
+        server: of(json!({ "url": url, "username": "ci", "secret": "secret" })),
+        is_upstream,
+    };
+    let mut catalog = Catalog::default();
+    let logins = vec![login("https://a.example/npm", true), login("https://b.example", false)];
+    catalog.carry(&Carried { logins, ..Carried::default() });
+    let users = |release: Option<&str>, url: &str| {
+        let stamp = release.map(|release| format!("{release} 2026-01-01T00:00:00Z 1").parse().unwrap());
+        let mut file = [Document::Repository(of(json!({ "name": NAME, "upstream": { "url": url } })))];
+        migrations::migrate(&mut file, stamp.as_ref(), &catalog.in_force().0);
+        let repository = file[0].as_repository().unwrap();
+        let servers = repository.upstream.iter().chain(&repository.logins);
+        Vec::from_iter(servers.map(|server| server.username.is_some()))
+    };
+    assert_eq!(users(Some("0.4.0"), "https://a.example/npm"), [true, true]);
+    assert_eq!(users(None, "https://a.example/npm"), [true, true]);
+    assert_eq!(users(Some("0.4.0"), "https://other.example/npm"), [false, true]);
+    assert_eq!(users(Some("0.5.0"), "https://a.example/npm"), [false]);
 }
 
 #[test]
