@@ -52,7 +52,7 @@ fn checkout(folder: &Path, constant: &str, policy: &str) {
         ("policy", policy),
         ("crates/a/Cargo.toml", &package("a")),
         ("crates/a/src/lib.rs", &library),
-        ("tests/Cargo.toml", &(package("tests") + "dependencies.gossamer-a.path = '../crates/a'\n")),
+        ("tests/Cargo.toml", &(package("tests") + "[dependencies]\ngossamer-a.path = '../crates/a'\n")),
         ("tests/src/main.rs", program),
     ] {
         fs::create_dir_all(folder.join(name).parent().unwrap()).unwrap();

@@ -12,6 +12,11 @@ use crate::core;
 
 /// Writes an OCI image layout with one image of `layers` layers.
 pub(crate) fn image_layout(directory: &Path, layers: usize) {
+    image_layout_with_size(directory, layers, 70_000);
+}
+
+/// Each layer has one file of this size.
+pub(crate) fn image_layout_with_size(directory: &Path, layers: usize, bytes: usize) {
     let blobs = directory.join("blobs/sha256");
     std::fs::create_dir_all(&blobs).unwrap();
     let store = |content: &[u8]| {
@@ -20,7 +25,7 @@ pub(crate) fn image_layout(directory: &Path, layers: usize) {
         digest
     };
     let contents: Vec<Vec<u8>> =
-        (0..layers).map(|layer| tar(&format!("file-{layer}"), &vec![layer as u8; 70_000])).collect();
+        (0..layers).map(|layer| tar(&format!("file-{layer}"), &vec![layer as u8; bytes])).collect();
     let diff_ids: Vec<String> = contents.iter().map(|content| digest(content)).collect();
     let config = json!({
         "architecture": "amd64", "os": "linux", "config": {},

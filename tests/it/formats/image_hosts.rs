@@ -6,7 +6,7 @@ use gossamer_tests::tool;
 use super::images::COSIGN;
 use super::manual::blocks;
 use super::{HOST, World};
-use crate::registry::image_layout;
+use crate::registry::image_layout_with_size;
 
 /// With its own copies of what it would change on the machine.
 const CONTAINERD: &str = r#"printf 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n' >containerd.toml
@@ -26,7 +26,8 @@ fn world(tokens: &str) -> Option<(World, Process)> {
         "nginx",
         "docker-registry",
     ])?;
-    image_layout(&world.path("image"), 2);
+    // ctr 1.6 sometimes gets "unexpected EOF" from its own daemon while it reads a layer. These fit into one frame of gRPC.
+    image_layout_with_size(&world.path("image"), 2, 4_000);
     world.write("env", world.read("env") + COSIGN);
     let storage = "storage: { filesystem: { rootdirectory: registry } }";
     world.write("registry.yaml", format!("version: 0.1\n{storage}\nhttp: {{ addr: '127.0.0.1:8000' }}\n"));
