@@ -77,7 +77,7 @@ async fn answer(State(context): State<Context>, request: Request) -> Response {
             return StatusCode::NOT_FOUND.into_response();
         }
         let headers = [("last-modified", "Wed, 01 Jan 2020 00:00:00 GMT"), ("location", "/v2/internal")];
-        return (StatusCode::TEMPORARY_REDIRECT, [("gossamer-serve", file)], headers).into_response();
+        return (StatusCode::TEMPORARY_REDIRECT, [("gossamer-serve", file)], headers, "").into_response();
     }
     if request.uri().path().contains("/measured/") {
         return measure(request).await;

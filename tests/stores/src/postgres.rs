@@ -181,7 +181,11 @@ impl Postgres {
     pub fn freeze(&self) -> Frozen {
         let mut frozen = self.freeze_idle_backends();
         let pids = fs::read_to_string(self.folder.join("data/postmaster.pid")).unwrap();
-        frozen.0.extend(pids.lines().next().and_then(stop));
+        let server = pids.lines().next().unwrap();
+        frozen.0.extend(stop(server));
+        // A client may have connected in between.
+        let children = fs::read_to_string(format!("/proc/{server}/task/{server}/children")).unwrap();
+        frozen.0.extend(children.split_whitespace().filter_map(stop));
         frozen
     }
 
