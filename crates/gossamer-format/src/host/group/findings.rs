@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use gossamer_sdk::Finding;
+use tokio::time::Instant;
 
 use super::choice::Names;
 use super::member::Member;
@@ -18,6 +19,8 @@ const LINES_MAX: usize = 1000;
 const WARNINGS_MAX: usize = 20;
 /// Then the answer to new settings leaves the rest to `doctor`.
 const WARNING_TIME_MAX: Duration = Duration::from_secs(3);
+/// A name that hides an upstream's is noted when its upload is admitted, and exists only once that has committed.
+const COMMIT_TIME_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
@@ -27,7 +30,12 @@ enum Cause {
 }
 
 /// Evidence by its cause, its repository and its subject.
-type Lines = BTreeMap<(Cause, Repository, String), String>;
+type Lines = BTreeMap<(Cause, Repository, String), Line>;
+
+struct Line {
+    text: String,
+    noted: Instant,
+}
 
 #[derive(Default)]
 pub(in crate::host) struct Findings(Mutex<Lines>);
@@ -63,7 +71,7 @@ impl Findings {
     pub(in crate::host) fn all(&self) -> Vec<Finding> {
         let mut evidence = BTreeMap::<_, Vec<_>>::new();
         for ((cause, repository, _), line) in self.lines().iter() {
-            evidence.entry(*cause).or_default().push(format!("{}: {line}", short(repository)));
+            evidence.entry(*cause).or_default().push(format!("{}: {}", short(repository), line.text));
         }
         evidence.into_iter().map(|(cause, lines)| cause.finding(lines)).collect()
     }
@@ -85,11 +93,15 @@ impl Findings {
         self.add(Cause::Hiding, repository, package, package.to_owned());
     }
 
-    fn add(&self, cause: Cause, repository: &Repository, subject: &str, line: String) {
+    fn add(&self, cause: Cause, repository: &Repository, subject: &str, text: String) {
         let mut lines = self.lines();
         if lines.len() < LINES_MAX {
-            lines.insert((cause, repository.clone(), subject.to_owned()), line);
+            lines.insert((cause, repository.clone(), subject.to_owned()), Line { text, noted: Instant::now() });
         }
+    }
+
+    fn may_await_commit(&self, key: &(Cause, Repository, String)) -> bool {
+        self.lines().get(key).is_some_and(|line| line.noted.elapsed() < COMMIT_TIME_MAX)
     }
 
     fn forget_group(&self, group: &Repository) {
@@ -138,9 +150,12 @@ impl Shared {
         hiding.retain(|(cause, other, _)| *cause == Cause::Hiding && other == repository);
         for key @ (_, _, package) in &hiding {
             let groups = self.groups_with(repository, package).await?;
-            if !self.is_local(repository, package).await?
-                || self.losses(repository, package, &groups).await?.is_empty()
-            {
+            let has_ended = if self.is_local(repository, package).await? {
+                self.losses(repository, package, &groups).await?.is_empty()
+            } else {
+                !self.findings.may_await_commit(key)
+            };
+            if has_ended {
                 self.findings.lines().remove(key);
             }
         }
