@@ -46,14 +46,14 @@ struct Router {
 const ROUTERS: [Router; 2] = [
     Router {
         name: "static",
-        module: include_str!("../tests/fixtures/static.rego"),
-        data: include_str!("../tests/fixtures/static.json"),
+        module: include_str!("../../rego/tests/fixtures/static.rego"),
+        data: include_str!("../../rego/tests/fixtures/static.json"),
         path: |number| format!("/artifacts/static/docs/file/{number}.txt"),
     },
     Router {
         name: "yum",
-        module: include_str!("../tests/fixtures/yum.rego"),
-        data: include_str!("../tests/fixtures/yum.json"),
+        module: include_str!("../../rego/tests/fixtures/yum.rego"),
+        data: include_str!("../../rego/tests/fixtures/yum.json"),
         path: |number| format!("/artifacts/yum/epel/9/repo/Packages/h/{number}-1.x86_64.rpm"),
     },
 ];

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use gossamer_rego::{CompileError, RunError};
 use serde::{Deserialize, Serialize};
 
 use crate::InvalidSource;
@@ -45,23 +46,10 @@ pub enum EvalError {
 pub enum Refused {
     #[error(transparent)]
     Source(#[from] InvalidSource),
-    #[error("cannot parse the module: {0}")]
-    Syntax(String),
+    #[error(transparent)]
+    Module(#[from] CompileError),
     #[error("the package must be router, not {0}")]
     Package(String),
-    #[error("the rule {0} is missing")]
-    NoOutput(String),
-    /// In OPA's words.
-    #[error("rego_recursion_error: rule {rule} is recursive: {path}")]
-    Recursive { rule: String, path: String },
-    #[error("line {line}: the function {name} is not defined or not allowed here")]
-    Function { name: String, line: u32 },
-    #[error("line {line}: {what}")]
-    Construct { what: String, line: u32 },
-    #[error("a module may have at most {max} rules, not {rules}")]
-    TooManyRules { rules: usize, max: usize },
-    #[error("a chain of dependent rules may have at most {max} links, not {depth}")]
-    TooDeep { depth: usize, max: usize },
     #[error("a trial evaluation failed: {0}")]
     Trial(EvalError),
     /// Not the policy's fault, unless the evaluator crashed on it.
@@ -79,6 +67,15 @@ pub enum StartError {
 }
 
 // === impl EvalError ===
+
+impl From<RunError> for EvalError {
+    fn from(error: RunError) -> Self {
+        match error {
+            RunError::Policy(what) => Self::Policy(what),
+            RunError::Exceeded(_) | RunError::TooLong => Self::Exceeded(error.to_string()),
+        }
+    }
+}
 
 impl EvalError {
     /// The kind of failure, as a label for metrics.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::language::files::join;
+use gossamer_rego::join_files;
 
 /// The suffix of files that contain tests.
 pub(crate) const TESTS: &str = "_test.rego";
@@ -39,7 +39,7 @@ pub fn read_policy(path: &Path) -> Result<String, ReadError> {
     if files.is_empty() {
         return Err(ReadError::Empty(path.to_owned()));
     }
-    join(&files).map_err(|name| ReadError::NoPackage(name.to_owned()))
+    join_files(&files).map_err(|name| ReadError::NoPackage(name.to_owned()))
 }
 
 /// The `.rego` files in and below a directory, sorted. Names that start with a dot are left out: editors keep their

@@ -1,7 +1,7 @@
 //! Turns a policy's output, with Beskar's keys and Gossamer's own, into a decision.
 
 use gossamer_oci::Digest;
-use regorus::Value;
+use gossamer_rego::Value;
 use serde::{Deserialize, Serialize};
 
 use crate::{Answer, Decision, EvalError, Lookup};

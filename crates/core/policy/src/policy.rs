@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use gossamer_oci::Digest;
+use gossamer_rego::CompileError;
 use tokio::sync::Semaphore;
 
 use crate::facts::Facts;
@@ -53,7 +54,7 @@ impl Permits {
 
 impl Policy {
     pub(crate) fn new(source: PolicySource, facts: Facts, place: Place) -> Result<Arc<Self>, Refused> {
-        let of_data = |what| Refused::Construct { what, line: 1 };
+        let of_data = |what| CompileError::Construct { what, line: 1 };
         let parts = Parts::of_data(source.data()).map_err(of_data)?;
         let token_places = TokenPlaces::of_data(source.data()).map_err(of_data)?;
         if let Some(read) = facts.routes.presentation().filter(|read| !read.ignored.is_empty()) {

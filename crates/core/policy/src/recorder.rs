@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::blobs::Reading;
-use crate::engine::Host;
+use crate::host::Host;
 use crate::{
     Answer, BODY_BYTES_MAX, BlobRead, BlobReference, BlobText, Body, EvalError, Lookup, Lookups, Observed,
     Unanswered,

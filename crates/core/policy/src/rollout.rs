@@ -14,8 +14,8 @@ use gossamer_oci::PluginName;
 use semver::Version;
 
 pub use guard::Attempts;
-pub use guard::{Guard, Outcome, Tally};
-pub use plan::{Canary, Ended, Plan, Unwanted, Verdict};
+pub use guard::{Outcome, Tally};
+pub use plan::{Canary, Ended, Guard, Plan, Unwanted, Verdict};
 pub use slice::{Percent, is_in_slice};
 
 use guard::{Judgement, Trial};

@@ -12,7 +12,7 @@ use gossamer_oci::{MediaType, PluginName, RepositoryName, Tag};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::engine::Host;
+use crate::host::Host;
 use crate::presentation::{self, Presentation};
 use crate::{
     Answer, ArtifactReference, Decision, EvalError, Explanation, Input, Lookup, RuleOutcome, Selector,

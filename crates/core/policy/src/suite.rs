@@ -4,16 +4,19 @@
 
 mod fixtures;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_oci::Digest;
+use gossamer_rego::{TestRun, Tests, files, join_files};
 use serde::Serialize;
 
-use crate::engine::suite::{TestRun, Tests};
-use crate::engine::{Engine, Host, Prepared};
-use crate::facts::{Facts, Reads};
-use crate::language::files;
+use crate::engine::dialect::DIALECT;
+use crate::engine::functions::Functions;
+use crate::engine::{Engine, Prepared, relocated};
+use crate::facts::Facts;
+use crate::output::Output;
 use crate::recorder::Recorder;
 use crate::{Answer, Decision, EvalError, Explanation, Input, Lookup, Observed, PolicySource, Refused};
 
@@ -147,26 +150,6 @@ impl Suite {
         })
     }
 
-    /// The value of the output rule, whatever its form, or `None` if it is undefined. For comparisons with OPA.
-    ///
-    /// What JSON cannot tell apart is tagged: `{"number": "1"}`, `{"set": [..]}` and `{"object": [[key, value], ..]}`.
-    pub fn value(&self, input: &Input) -> Result<Option<serde_json::Value>, SuiteError> {
-        with_stack(|| {
-            let prepared = self.prepare()?;
-            let shown = prepared.facts().reads.project(input);
-            Engine::new(Arc::new(prepared)).tagged(&shown, self.host()).map_err(SuiteError::Undecided)
-        })
-    }
-
-    /// Like [`Self::value`], but as in a test: without the checks of admission, so that `with` may replace functions.
-    pub fn value_in_test(&self, input: &Input) -> Result<Option<serde_json::Value>, SuiteError> {
-        with_stack(|| {
-            let tests =
-                Tests::new(joined(&self.modules)?, &self.data, TEST_MAX).map_err(SuiteError::Refused)?;
-            tests.tagged(&Reads::everything().project(input), self.host()).map_err(SuiteError::Undecided)
-        })
-    }
-
     fn policy(&self) -> Vec<&(String, String)> {
         let is_test = |(name, text): &(String, String)| {
             name.ends_with(crate::files::TESTS) || text.lines().any(|line| line.starts_with("test_"))
@@ -193,31 +176,38 @@ impl Suite {
         modules: impl IntoIterator<Item = &'a (String, String)>,
     ) -> Result<(String, Tests), SuiteError> {
         let text = joined(modules)?;
-        let tests = Tests::new(text.clone(), &self.data, TEST_MAX);
+        let tests = Tests::new(&text, self.data.clone().into(), &DIALECT, TEST_MAX);
         Ok((text, tests.map_err(|refused| SuiteError::Syntax(refused.to_string()))?))
     }
 
-    fn host(&self) -> Box<dyn Host> {
-        Box::new(Recorder::new(Arc::new(self.fixtures.clone()), self.fixtures.body()))
+    fn host(&self) -> Functions {
+        Functions(Box::new(Recorder::new(Arc::new(self.fixtures.clone()), self.fixtures.body())))
     }
 }
 
 fn joined<'a>(modules: impl IntoIterator<Item = &'a (String, String)>) -> Result<String, SuiteError> {
-    files::join(modules).map_err(|name| SuiteError::Syntax(format!("{name} does not start with `package`")))
+    join_files(modules).map_err(|name| SuiteError::Syntax(format!("{name} does not start with `package`")))
 }
 
-fn outcome(text: &str, TestRun { name, line, held, prints }: TestRun) -> TestOutcome {
+fn outcome(text: &str, TestRun { name, line, held, prints }: TestRun<EvalError>) -> TestOutcome {
     let (verdict, error) = match held {
         Ok(true) => (Verdict::Passed, None),
         Ok(false) => (Verdict::Failed, None),
-        Err(error) => (Verdict::Broken, Some(error.to_string())),
+        Err(error) => (Verdict::Broken, Some(relocated(text, error).to_string())),
     };
     let (file, line) = files::locate(text, line).unwrap_or(("", line));
     TestOutcome { test: name, file: file.to_owned(), line, verdict, error, prints }
 }
 
 fn unknown_keys(text: &str, tests: &Tests) -> Vec<TestOutcome> {
-    let (name, keys) = tests.unknown_keys();
+    let name = tests.output_name();
+    // Each key keeps the line where it is first seen.
+    let mut keys = BTreeMap::new();
+    for (key, line) in tests.output_keys() {
+        if !key.as_string().is_ok_and(|key| Output::has_key(key)) {
+            keys.entry(key.to_string()).or_insert(*line);
+        }
+    }
     let failure = |(key, line)| TestOutcome {
         error: Some(format!("the output has the key {key}, which a core ignores: correct or remove it")),
         ..outcome(text, TestRun { name: name.clone(), line, held: Ok(false), prints: Vec::new() })

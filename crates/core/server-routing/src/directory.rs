@@ -498,15 +498,7 @@ fn may_pass(refused: &Refused) -> bool {
     match refused {
         Refused::Unchecked(_) => true,
         Refused::Trial(error) => matches!(error, EvalError::Exceeded(_) | EvalError::Evaluator(_)),
-        Refused::Source(_)
-        | Refused::Syntax(_)
-        | Refused::Package(_)
-        | Refused::NoOutput(_)
-        | Refused::Recursive { .. }
-        | Refused::Function { .. }
-        | Refused::Construct { .. }
-        | Refused::TooManyRules { .. }
-        | Refused::TooDeep { .. } => false,
+        Refused::Source(_) | Refused::Module(_) | Refused::Package(_) => false,
     }
 }
 

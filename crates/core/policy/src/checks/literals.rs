@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use regorus::Value;
+use gossamer_rego::Value;
 
 /// Maximum number of literals that are kept. A router has a dozen patterns.
 const LITERALS_MAX: usize = 128;

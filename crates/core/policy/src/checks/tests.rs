@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use gossamer_rego::{CompileError, RULES_MAX};
+
 use super::*;
 use crate::engine::Prepared;
-use crate::facts::Reads;
-use crate::language::RULES_MAX;
 use crate::{Input, PolicySource, Refused};
 
 fn check_module(module: &str) -> Result<Facts, Refused> {
@@ -74,7 +74,7 @@ fn a_computed_step_into_data_reads_its_key_and_what_the_rules_there_read() {
     assert_eq!(shown(rules), r#"{"headers":{"a":"1"},"method":"GET"}"#);
     assert_eq!(router(rules).unwrap().depth, 2);
     let back = format!("{rules}\npackage routes.PUT\nto := data.router.output");
-    assert!(matches!(router(&back), Err(Refused::Recursive { .. })));
+    assert!(matches!(router(&back), Err(Refused::Module(CompileError::Recursive { .. }))));
 }
 
 #[test]
@@ -169,5 +169,8 @@ fn odd_imports_are_refused() {
 #[test]
 fn a_module_has_a_bounded_number_of_rules() {
     let rules: String = (0..RULES_MAX).map(|number| format!("r{number} := 1\n")).collect();
-    assert!(matches!(router(&format!("output := {{}}\n{rules}")), Err(Refused::TooManyRules { .. })));
+    assert!(matches!(
+        router(&format!("output := {{}}\n{rules}")),
+        Err(Refused::Module(CompileError::TooManyRules { .. }))
+    ));
 }

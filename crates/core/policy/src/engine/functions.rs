@@ -1,40 +1,37 @@
-//! The functions that a policy may call: a closed list of builtins, and Gossamer's own.
+//! Gossamer's own functions, which turn Rego values into lookups, and answers into Rego values.
 //!
 //! No network, no files and no randomness: a decision depends only on the input and on recorded answers.
 
 use std::collections::BTreeMap;
 
 use gossamer_oci::Reference;
-use regorus::Value;
+use gossamer_rego::{Value, shorten};
 
-use super::{Host, builtins};
+use super::dialect::{BLOB, BLOB_DIGEST, MANIFEST, REQUEST_BODY, TAGS};
+use crate::host::Host;
 use crate::{Answer, ArtifactReference, BlobReference, EvalError, Lookup, Selector};
 
-/// One of Gossamer's own functions. A wrong argument makes the call undefined, as with any builtin; an error ends the
-/// evaluation.
-pub(super) type Function = fn(&mut dyn Host, &[Value]) -> Result<Value, EvalError>;
+/// Answers a policy's calls from a host. A wrong argument makes a call undefined, as with any builtin.
+pub(crate) struct Functions(pub(crate) Box<dyn Host>);
 
-pub(crate) const REQUEST_BODY: &str = "request.body";
-pub(crate) const BLOB: &str = "oci.blob";
-const NOW: &str = "time.now_ns";
+impl gossamer_rego::Host for Functions {
+    type Error = EvalError;
 
-/// Released versions did not have these, so a policy may mean something of its own by their names.
-pub(crate) const ADDED: [&str; 2] = [BLOB, NOW];
+    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, EvalError> {
+        let host = self.0.as_mut();
+        match name {
+            BLOB => blob(host, arguments),
+            BLOB_DIGEST => blob_digest(host, arguments),
+            MANIFEST => manifest(host, arguments),
+            TAGS => tags(host, arguments),
+            REQUEST_BODY => body(host),
+            unknown => Err(EvalError::Policy(format!("the function {unknown} is not defined"))),
+        }
+    }
 
-/// Name, number of arguments, function.
-pub(super) const OURS: &[(&str, u8, Function)] = &[
-    (BLOB, 1, blob),
-    ("oci.blob_digest", 3, blob_digest),
-    ("oci.manifest", 1, manifest),
-    ("oci.tags", 1, tags),
-    (REQUEST_BODY, 0, body),
-    (NOW, 0, now_ns),
-];
-
-/// The number of arguments of the function of this name, if a policy may call it. The compiler knows `print` and `walk`.
-pub(crate) fn arity(name: &str) -> Option<usize> {
-    let ours = || OURS.iter().find(|(ours, _, _)| *ours == name).map(|(_, arity, _)| usize::from(*arity));
-    builtins::named(name).map(|builtin| builtin.parameters.len()).or_else(ours)
+    fn now_ns(&mut self) -> Result<i64, EvalError> {
+        self.0.now_ns()
+    }
 }
 
 // === the registry ===
@@ -109,16 +106,12 @@ fn mismatched() -> EvalError {
 
 // === the request ===
 
-/// `time.now_ns()`: nanoseconds since 1970.
-pub(super) fn now_ns(host: &mut dyn Host, _: &[Value]) -> Result<Value, EvalError> {
-    host.now_ns().map(Value::from)
-}
-
 /// `request.body()`: the body as JSON, or null if there is none.
-fn body(host: &mut dyn Host, _: &[Value]) -> Result<Value, EvalError> {
+fn body(host: &mut dyn Host) -> Result<Value, EvalError> {
     match host.body()? {
         None => Ok(Value::Null),
-        Some(text) => Value::from_json_str(&text)
-            .map_err(|error| EvalError::BodyInvalid(super::shorten(error.to_string()))),
+        Some(text) => {
+            Value::from_json_str(&text).map_err(|error| EvalError::BodyInvalid(shorten(error.to_string())))
+        }
     }
 }

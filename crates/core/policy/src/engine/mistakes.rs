@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use regorus::Value;
+use gossamer_rego::{Loaded, Machine, Purpose, Value};
 
-use super::routes::{NoRequest, json};
-use super::{Loaded, Machine};
-use crate::language::{MISTAKES, Purpose, files};
+use super::dialect::{DIALECT, MISTAKES};
+use super::functions::Functions;
+use super::routes::{json, refusal};
+use crate::host::NoRequest;
 use crate::suite::{SuiteError, with_stack};
 use crate::{PolicySource, Refused};
 
@@ -26,10 +27,11 @@ impl PolicySource {
 /// The rule gets the data as its input. A rule that lists the keys of `data` would depend on itself.
 fn evaluate(source: &PolicySource) -> Result<Option<Vec<String>>, Refused> {
     let data = Value::from(source.data().clone());
-    let loaded = Loaded::new(source.module(), data.clone(), Purpose::Decide, TIME_MAX)?;
-    let Some((entry, line)) = loaded.program.mistakes.clone() else { return Ok(None) };
-    let refuse = |what| files::relocate(source.module(), Refused::Construct { what, line });
-    let (value, _) = Machine::new(Arc::new(loaded)).run(&entry, data, Box::new(NoRequest("the check")));
+    let loaded = Arc::new(Loaded::new(source.module(), data.clone(), &DIALECT, Purpose::Decide, TIME_MAX)?);
+    let Some(Ok(entry)) = loaded.program().side_rules.get(MISTAKES) else { return Ok(None) };
+    let refuse = |what| refusal(&loaded, entry, what);
+    let host = Functions(Box::new(NoRequest("the check")));
+    let value = Machine::new(Arc::clone(&loaded)).side_rule(entry, data, host);
     let value = value.map_err(|error| refuse(format!("{MISTAKES}: {error}")))?;
     let errors = serde_json::from_value(json(&value));
     errors.map(Some).map_err(|_| refuse(format!("{MISTAKES} must be a set of strings")))

@@ -13,9 +13,10 @@ use gossamer_oci::Digest;
 use rustix::process::{Resource, Rlimit, Signal, set_parent_process_death_signal, setrlimit};
 
 use super::frames::{self, Command, Limits, Report};
-use crate::engine::{Engine, Host, Prepared};
+use crate::engine::{Engine, Prepared};
 use crate::evaluation::Evaluated;
 use crate::facts::Facts;
+use crate::host::Host;
 use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, PolicySource, Refused};
 
 /// The limit on file descriptors. All below it are in use, so no further one can be opened.

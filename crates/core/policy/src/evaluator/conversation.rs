@@ -11,9 +11,9 @@ use tokio::net::UnixStream;
 
 use super::frames::{self, Command, Limits, Report};
 use super::spawner::{Process, Spawner};
-use crate::engine::Host;
 use crate::evaluation::{Evaluated, Evaluation};
 use crate::facts::Facts;
+use crate::host::Host;
 use crate::recorder::Recorder;
 use crate::{EvalError, PolicySource, Refused};
 

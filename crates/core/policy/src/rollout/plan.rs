@@ -3,7 +3,6 @@
 use semver::Version;
 use serde::{Deserialize, Serialize};
 
-use super::guard::Guard;
 use super::slice::Percent;
 use super::{Command, Versions};
 
@@ -35,6 +34,42 @@ pub struct Canary {
     pub percent: Percent,
     #[serde(default)]
     pub guard: Guard,
+}
+
+/// When a canary ends automatically. Its shares are compared with those of the active version in the same window, so
+/// that a registry or a plugin that fails for everyone does not end it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Guard {
+    /// The length of the window in which requests count, in milliseconds.
+    pub window_ms: u64,
+    /// The canary is not judged on fewer requests than this.
+    pub requests_min: u64,
+    /// By how many percentage points the canary's share of failed evaluations may exceed the active version's.
+    pub evaluation_failures_percent_max: u8,
+    /// By how many percentage points the canary's share of 5xx responses may exceed the active version's.
+    pub server_errors_percent_max: u8,
+    /// Whether requests without credentials count. In a public registry they may be all there are, but then anybody can
+    /// end the canary.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub counts_anonymous: bool,
+    /// The canary is promoted after this time, in milliseconds, if it has not been ended. If absent, only an operator
+    /// promotes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub promote_after_ms: Option<u64>,
+}
+
+impl Default for Guard {
+    fn default() -> Self {
+        Self {
+            window_ms: 60_000,
+            requests_min: 20,
+            evaluation_failures_percent_max: 1,
+            server_errors_percent_max: 5,
+            counts_anonymous: false,
+            promote_after_ms: None,
+        }
+    }
 }
 
 /// How a canary ended.

@@ -7,7 +7,6 @@ use gossamer_oci::{Digest, Reference};
 use serde::Deserialize;
 use serde::de::Error as _;
 
-use crate::engine::builtins;
 use crate::{
     Answer, ArtifactReference, BlobRead, BlobReference, Body, FoundBlob, FoundManifest, Lookup, LookupError,
     Lookups, Selector, clock,
@@ -72,7 +71,8 @@ impl Fixtures {
             return Err(invalid(format!("the blob {key:?} is not name@digest")));
         }
         let no_time = |now| invalid(format!("{now:?} is not a time such as 2026-01-31T12:00:00Z"));
-        let now_ns = now.map(|now| builtins::rfc3339_ns(&now).ok_or_else(|| no_time(now))).transpose()?;
+        let now_ns =
+            now.map(|now| gossamer_rego::rfc3339_ns(&now).ok_or_else(|| no_time(now))).transpose()?;
         let is_reference = |text: &String| text.parse::<ArtifactReference>().is_ok();
         match manifests.keys().find(|key| !is_reference(key)) {
             Some(key) => Err(InvalidFixtures::Reference(key.clone())),

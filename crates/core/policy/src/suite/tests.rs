@@ -1,5 +1,7 @@
 //! Tests of test suites, with the bundled router.
 
+use gossamer_rego::CompileError;
+
 use super::*;
 
 const STATIC: &str = include_str!("../../../../../policies/static.rego");
@@ -68,7 +70,10 @@ fn what_a_core_would_refuse_is_refused_here() {
     let error = suite("package router\nimport rego.v1\nf(n) := f(n + 1)\noutput := {\"found\": f(1)}\n", "")
         .run()
         .unwrap_err();
-    assert!(matches!(error, SuiteError::Refused(Refused::Recursive { .. })), "{error:?}");
+    assert!(
+        matches!(error, SuiteError::Refused(Refused::Module(CompileError::Recursive { .. }))),
+        "{error:?}"
+    );
     assert!(suite(STATIC, "package x\ntest_y {").run().is_err());
     assert!(Fixtures::parse("{\"manifests\": {\"no-tag\": {}}}").is_err());
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gossamer_policy::{EvalError, Input, Refused};
+use gossamer_rego::CompileError;
 use serde_json::json;
 
 use crate::support::{PLACES, Registry, decide, forward, policies, source};
@@ -31,7 +32,7 @@ async fn ordinary_expressions_never_exceed_a_limit() {
 #[tokio::test]
 async fn zones_and_signatures_need_nothing_from_the_machine() {
     let (policies, registry) = (policies().await, Arc::new(Registry::default()));
-    let data = json!({"private": include_str!("../fixtures/keys/rsa.key"), "public": include_str!("../fixtures/keys/rsa.crt")});
+    let data = json!({"private": include_str!("../../../rego/tests/fixtures/keys/rsa.key"), "public": include_str!("../../../rego/tests/fixtures/keys/rsa.crt")});
     let module = router(r#"time.format([claims.iat * 1000000000, "Asia/Tokyo", "2006-01-02-15"])"#)
         + r#"token := io.jwt.encode_sign({"alg": "RS256"}, {"iat": 1700000000}, crypto.x509.parse_rsa_private_key(data.private))
 claims := io.jwt.decode_verify(token, {"cert": data.public})[2]"#;
@@ -70,6 +71,6 @@ async fn a_literal_of_the_wrong_type_is_refused_with_its_line() {
         (r#"glob.match("*", "/", input.path)"#, "argument 2 of glob.match must be of type null or array"),
     ] {
         let refused = policies.admit(&source(&router(call), "")).await.unwrap_err();
-        assert_eq!(refused, Refused::Construct { what: what.to_owned(), line: 3 });
+        assert_eq!(refused, Refused::Module(CompileError::Construct { what: what.to_owned(), line: 3 }));
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gossamer_policy::{Config, EvalError, Input, Policies, Refused, Tuning};
+use gossamer_rego::CompileError;
 
 use crate::support::{PLACES, Place, Registry, decide, forward, policies, policies_with, source};
 
@@ -66,7 +67,10 @@ odd(n) if even(n - 1)
     for place in PLACES {
         for module in [mutual, itself, through_data, through_alias, through_everything] {
             let refused = place.take(&policies, &source(module, "")).await.unwrap_err();
-            assert!(matches!(refused, Refused::Recursive { .. }), "{place:?} {module} {refused}");
+            assert!(
+                matches!(refused, Refused::Module(CompileError::Recursive { .. })),
+                "{place:?} {module} {refused}"
+            );
         }
     }
 }
@@ -79,7 +83,10 @@ async fn functions_outside_the_list_are_refused() {
         for call in calls {
             let module = format!("package router\noutput := {{\"found\": {call} != 1}}\n");
             let refused = place.take(&policies, &source(&module, "")).await.unwrap_err();
-            assert!(matches!(refused, Refused::Function { line: 2, .. }), "{place:?} {call} {refused}");
+            assert!(
+                matches!(refused, Refused::Module(CompileError::Function { line: 2, .. })),
+                "{place:?} {call} {refused}"
+            );
         }
     }
 }
@@ -91,15 +98,21 @@ async fn what_is_no_router_is_refused() {
         let policies = policies.clone();
         async move { policies.admit(&source(module, data)).await.unwrap_err() }
     };
-    assert!(matches!(refused("package router\noutput := ", "").await, Refused::Syntax(_)));
-    assert!(matches!(refused("", "").await, Refused::Syntax(_)));
-    assert!(matches!(refused("package router\nx := 1", "").await, Refused::NoOutput(_)));
+    assert!(matches!(
+        refused("package router\noutput := ", "").await,
+        Refused::Module(CompileError::Syntax(_))
+    ));
+    assert!(matches!(refused("", "").await, Refused::Module(CompileError::Syntax(_))));
+    assert!(matches!(
+        refused("package router\nx := 1", "").await,
+        Refused::Module(CompileError::NoOutput(_))
+    ));
     assert!(matches!(refused("package other\noutput := {}", "").await, Refused::Package(_)));
     assert!(matches!(refused("package a.b\noutput := {}", "").await, Refused::Package(_)));
     assert!(matches!(refused("package router\noutput := 1", "").await, Refused::Trial(EvalError::Output(_))));
     let mock =
         "package router\nimport rego.v1\noutput := {\"found\": true} if count([1]) == 1 with count as sum";
-    assert!(matches!(refused(mock, "").await, Refused::Construct { .. }));
+    assert!(matches!(refused(mock, "").await, Refused::Module(CompileError::Construct { .. })));
 }
 
 /// A chain of `links` functions that call one another, each inside nested calls.
@@ -126,7 +139,7 @@ async fn every_chain_of_calls_that_is_taken_fits_on_every_stack() {
             assert_eq!(decision, forward("number"), "{place:?} {links}");
         }
         let refused = place.take(&policies, &router(100)).await.unwrap_err();
-        assert!(matches!(refused, Refused::TooDeep { .. }), "{place:?} {refused}");
+        assert!(matches!(refused, Refused::Module(CompileError::TooDeep { .. })), "{place:?} {refused}");
     }
 }
 
@@ -136,7 +149,13 @@ async fn a_module_that_takes_for_ever_to_parse_is_refused_in_time() {
     // The parser tries every bracket twice.
     let module = format!("package router\noutput := {{\"x\": {}1{}}}\n", "[".repeat(30), "]".repeat(30));
     let refused = policies.admit(&source(&module, "")).await.unwrap_err();
-    assert!(matches!(refused, Refused::Unchecked(EvalError::Exceeded(_)) | Refused::Syntax(_)), "{refused}");
+    assert!(
+        matches!(
+            refused,
+            Refused::Unchecked(EvalError::Exceeded(_)) | Refused::Module(CompileError::Syntax(_))
+        ),
+        "{refused}"
+    );
 }
 
 #[tokio::test]
@@ -343,10 +362,13 @@ async fn thousands_of_rules_and_deep_nesting_are_refused() {
     let rules: String = (0..5000).map(|number| format!("rule{number} := {number}\n")).collect();
     let many = format!("package router\noutput := {{\"found\": false}}\n{rules}");
     let refused = policies.admit(&source(&many, "")).await.unwrap_err();
-    assert!(matches!(refused, Refused::TooManyRules { .. } | Refused::Unchecked(_)), "{refused}");
+    assert!(
+        matches!(refused, Refused::Module(CompileError::TooManyRules { .. }) | Refused::Unchecked(_)),
+        "{refused}"
+    );
     let deep = format!("package router\noutput := {}1{}\n", "{\"a\": ".repeat(5000), "}".repeat(5000));
     let refused = policies.admit(&source(&deep, "")).await.unwrap_err();
-    assert!(matches!(refused, Refused::Syntax(_) | Refused::Unchecked(_)), "{refused}");
+    assert!(matches!(refused, Refused::Module(CompileError::Syntax(_)) | Refused::Unchecked(_)), "{refused}");
 }
 
 #[tokio::test]

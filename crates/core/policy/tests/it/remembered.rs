@@ -22,7 +22,10 @@ fn get(file: &str) -> Input {
 }
 
 async fn router(policies: &Policies, place: crate::support::Place) -> Arc<Policy> {
-    let source = source(include_str!("../fixtures/static.rego"), include_str!("../fixtures/static.json"));
+    let source = source(
+        include_str!("../../../rego/tests/fixtures/static.rego"),
+        include_str!("../../../rego/tests/fixtures/static.json"),
+    );
     place.take(policies, &source).await.unwrap()
 }
 

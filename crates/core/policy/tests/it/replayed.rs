@@ -138,16 +138,31 @@ impl Routers {
         let sources = [
             (
                 "static",
-                source(include_str!("../fixtures/static.rego"), include_str!("../fixtures/static.json")),
+                source(
+                    include_str!("../../../rego/tests/fixtures/static.rego"),
+                    include_str!("../../../rego/tests/fixtures/static.json"),
+                ),
             ),
-            ("yum", source(include_str!("../fixtures/yum.rego"), include_str!("../fixtures/yum.json"))),
+            (
+                "yum",
+                source(
+                    include_str!("../../../rego/tests/fixtures/yum.rego"),
+                    include_str!("../../../rego/tests/fixtures/yum.json"),
+                ),
+            ),
             (
                 "ostree",
-                source(include_str!("../fixtures/ostree.rego"), include_str!("../fixtures/ostree.json")),
+                source(
+                    include_str!("../../../rego/tests/fixtures/ostree.rego"),
+                    include_str!("../../../rego/tests/fixtures/ostree.json"),
+                ),
             ),
             (
                 "mirror",
-                source(include_str!("../fixtures/mirror.rego"), include_str!("../fixtures/mirror.json")),
+                source(
+                    include_str!("../../../rego/tests/fixtures/mirror.rego"),
+                    include_str!("../../../rego/tests/fixtures/mirror.json"),
+                ),
             ),
             (
                 "shipped",

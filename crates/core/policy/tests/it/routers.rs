@@ -173,16 +173,26 @@ fn ostree() -> Vec<Row> {
 /// A router and its rows, including those that all routers share.
 fn router(name: &str) -> (PolicySource, Vec<OwnedRow>) {
     let (module, data, rows) = match name {
-        "yum" => (include_str!("../fixtures/yum.rego"), include_str!("../fixtures/yum.json"), yum()),
-        "static" => {
-            (include_str!("../fixtures/static.rego"), include_str!("../fixtures/static.json"), files())
-        }
-        "mirror" => {
-            (include_str!("../fixtures/mirror.rego"), include_str!("../fixtures/mirror.json"), mirror())
-        }
-        "ostree" => {
-            (include_str!("../fixtures/ostree.rego"), include_str!("../fixtures/ostree.json"), ostree())
-        }
+        "yum" => (
+            include_str!("../../../rego/tests/fixtures/yum.rego"),
+            include_str!("../../../rego/tests/fixtures/yum.json"),
+            yum(),
+        ),
+        "static" => (
+            include_str!("../../../rego/tests/fixtures/static.rego"),
+            include_str!("../../../rego/tests/fixtures/static.json"),
+            files(),
+        ),
+        "mirror" => (
+            include_str!("../../../rego/tests/fixtures/mirror.rego"),
+            include_str!("../../../rego/tests/fixtures/mirror.json"),
+            mirror(),
+        ),
+        "ostree" => (
+            include_str!("../../../rego/tests/fixtures/ostree.rego"),
+            include_str!("../../../rego/tests/fixtures/ostree.json"),
+            ostree(),
+        ),
         _ => panic!("no router {name}"),
     };
     let own = rows
