@@ -9,6 +9,7 @@
 //! The plugin exits with this process, but its tasks keep running: drivers run them below processes of their own, and
 //! find them again by the handles that are kept in the tasks' directories.
 
+mod calls;
 mod convert;
 mod exec_task;
 mod groups;
@@ -39,9 +40,10 @@ use crate::driver::{Capabilities, Driver, Event, Fingerprint, UsageStream};
 use crate::executor::Running;
 use crate::streaming::{self, ExecInputs, ExecOutputs};
 use crate::{Error, Exit, Handle, Output, Signal, Status, Task, TaskId, exec};
+use calls::failed;
 use proto::driver::exec_task_streaming_request::Setup;
 use proto::driver::{SignalTaskRequest, StopTaskRequest, TaskStatsRequest, start_task_response};
-use supervisor::{Supervisor, failed};
+use supervisor::Supervisor;
 use task_entry::{Record, TaskEntry};
 
 pub(crate) use guard::main as guard_main;
@@ -120,7 +122,7 @@ impl Nomad {
             Ok(entry) => Ok((entry, guard)),
             Err(error) => {
                 // Without a record, a started task could not be found again.
-                let _ = supervisor::destroy(&session, &id, true).await;
+                let _ = calls::destroy(&session, &id, true).await;
                 guard::dismiss(guard).await;
                 Err(error)
             }
@@ -168,7 +170,7 @@ impl Driver for Nomad {
             TaskEntry::find(&handle.directory).map_err(|_| Error::UnknownTask(handle.task.clone()))?;
         if !entry.has_ended() {
             let session = self.supervisor.session().await?;
-            supervisor::recover(&session, &entry.record).await.map_err(|status| {
+            calls::recover(&session, &entry.record).await.map_err(|status| {
                 if status.code() == Code::Unavailable || session.plugin.has_exited() {
                     return failed("find the task again")(status); // the driver did not answer
                 }
@@ -218,15 +220,15 @@ impl Driver for Nomad {
             return Err(Error::StillRunning(task.clone()));
         }
         let session = self.supervisor.session().await?;
-        let mut destroyed = supervisor::destroy(&session, &entry.record.id, force).await;
+        let mut destroyed = calls::destroy(&session, &entry.record.id, force).await;
         // A plugin that was started after the task's end does not know the task, but parts of it may still be left.
-        if destroyed.as_ref().is_err_and(supervisor::is_unknown)
-            && supervisor::recover(&session, &entry.record).await.is_ok()
+        if destroyed.as_ref().is_err_and(calls::is_unknown)
+            && calls::recover(&session, &entry.record).await.is_ok()
         {
-            destroyed = supervisor::destroy(&session, &entry.record.id, true).await;
+            destroyed = calls::destroy(&session, &entry.record.id, true).await;
         }
         if let Err(status) = destroyed
-            && !supervisor::is_unknown(&status)
+            && !calls::is_unknown(&status)
         {
             return Err(failed("destroy the task")(status));
         }

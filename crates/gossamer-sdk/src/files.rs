@@ -334,5 +334,10 @@ impl<F: FileFormat> Files<F> {
     }
 }
 
+/// The repository and the name of the file in the path of a URL.
+fn split_path<F: FileFormat>(path: &str) -> Option<(&str, &str)> {
+    path.split_once(&format!("/{}/", F::SEPARATOR))
+}
+
 #[cfg(test)]
 mod tests;

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use gossamer_oci::files::{InvalidText, Name, Naming};
 
 use crate::beskar::ApiError;
-use crate::{RepositoryName, Tag};
+use crate::{Manifest, RepositoryName, Tag};
 
 /// The annotation of a layer that carries its file's name (image-spec, "Pre-Defined Annotation Keys").
 pub const TITLE: &str = "org.opencontainers.image.title";
@@ -296,6 +296,11 @@ impl FromStr for Directory {
             None => Err(InvalidFileName),
         }
     }
+}
+
+/// The name of the file that a manifest has, or an empty text.
+pub(crate) fn title(manifest: &Manifest) -> &str {
+    manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE)).map_or("", String::as_str)
 }
 
 #[cfg(test)]

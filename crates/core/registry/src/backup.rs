@@ -49,6 +49,9 @@ pub use target::Target;
 pub use verify::{DamagedContent, VerifyReport};
 pub use version_file::VersionFile;
 
+/// The file that makes a target a backup.
+const HEADER: &str = "backup.json";
+
 /// Small files that are kept with a snapshot, by their relative paths.
 pub type Attachments = BTreeMap<String, Vec<u8>>;
 

@@ -9,6 +9,7 @@ mod mistakes;
 mod pace;
 mod port;
 mod reload;
+mod reloadable;
 mod secret_keys;
 mod services;
 mod setup;

@@ -11,13 +11,13 @@ use futures::{FutureExt, Stream, StreamExt, TryFutureExt};
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
+use super::calls::failed;
 use super::convert;
 use super::proto::driver::exec_task_streaming_request::{Setup, TerminalSize};
 use super::proto::driver::{
     ExecTaskRequest, ExecTaskStreamingIoOperation, ExecTaskStreamingRequest, ExecTaskStreamingResponse,
 };
 use super::session::Session;
-use super::supervisor::failed;
 use crate::{ExecInput, ExecInputs, ExecOutput, ExecOutputs, Exit, Output};
 
 /// Drivers require a timeout. This one is longer than any caller waits.

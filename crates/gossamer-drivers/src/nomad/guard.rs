@@ -17,7 +17,7 @@ use time::OffsetDateTime;
 
 use super::session::Session;
 use super::task_entry::TaskEntry;
-use super::{Config, supervisor};
+use super::{Config, calls};
 use crate::executor::record::{self, Ending, Order};
 use crate::executor::{self, Running};
 use crate::{Ended, Error, Exit, Signal, Survival, TaskId};
@@ -94,10 +94,8 @@ async fn end(Instructions { program, config, directory, mark, ends: _ }: &Instru
         return Ok(());
     }
     let session = Session::open(program, config).await.map_err(Error::failed("start the driver's plugin"))?;
-    supervisor::recover(&session, &entry.record).await.map_err(supervisor::failed("find the task again"))?;
-    supervisor::destroy(&session, &entry.record.id, true)
-        .await
-        .map_err(supervisor::failed("destroy the task"))?;
+    calls::recover(&session, &entry.record).await.map_err(calls::failed("find the task again"))?;
+    calls::destroy(&session, &entry.record.id, true).await.map_err(calls::failed("destroy the task"))?;
     let exit = Exit { ended: Ended::Signal(Signal::KILL.number()), oom_killed: false, timed_out: false };
     entry.end(Ending { exit, at: OffsetDateTime::now_utc() });
     session.plugin.stop().await;

@@ -4,6 +4,7 @@
 mod build;
 mod expression;
 mod kind;
+mod words;
 
 #[cfg(test)]
 mod tests;

@@ -11,14 +11,14 @@ use time::OffsetDateTime;
 use tokio::sync::{broadcast, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 use tracing::warn;
 
+use super::calls::{destroy, recover};
 use super::guard::GuardedTask;
 use super::proto::driver::{
-    DestroyTaskRequest, DriverTaskEvent, FingerprintRequest, InspectTaskRequest, RecoverTaskRequest,
-    StartTaskRequest, StartTaskResponse, StopTaskRequest, TaskConfig, TaskEventsRequest, TaskState,
-    WaitTaskRequest,
+    DriverTaskEvent, FingerprintRequest, InspectTaskRequest, StartTaskRequest, StartTaskResponse,
+    StopTaskRequest, TaskConfig, TaskEventsRequest, TaskState, WaitTaskRequest,
 };
 use super::session::{Session, SessionError};
 use super::task_entry::{Record, TaskEntry};
@@ -273,27 +273,6 @@ async fn recorded_exit(session: &Session, record: &Record) -> Option<Exit> {
     let status = answer.into_inner().task.filter(|status| status.state() == TaskState::Exited)?;
     // The record does not say why a task was lost, so one that looks like success proves nothing.
     Some(convert::exit(status.result)).filter(|exit| !exit.is_success())
-}
-
-/// Makes the driver take over a task that an earlier run of its plugin started.
-pub(super) async fn recover(session: &Session, record: &Record) -> Result<(), Status> {
-    let request = RecoverTaskRequest { task_id: record.id.clone(), handle: Some(record.handle()) };
-    session.client().recover_task(request).await.map(drop)
-}
-
-/// Makes the driver free the task's resources and forget it.
-pub(super) async fn destroy(session: &Session, id: &str, force: bool) -> Result<(), Status> {
-    let request = DestroyTaskRequest { task_id: id.to_owned(), force };
-    session.client().destroy_task(request).await.map(drop)
-}
-
-/// Returns whether the driver does not know the task. Go drivers have no status code for this.
-pub(super) fn is_unknown(status: &Status) -> bool {
-    status.code() == Code::NotFound || status.message().contains("task not found for given id")
-}
-
-pub(super) fn failed(doing: &'static str) -> impl FnOnce(Status) -> Error {
-    move |status| Error::failed(doing)(status.message().to_owned())
 }
 
 /// Creates the directories that drivers expect. (Nomad's allocation directory; any user of a task may write there)

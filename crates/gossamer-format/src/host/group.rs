@@ -17,6 +17,7 @@ mod relay;
 mod reservations;
 mod settings;
 mod source;
+mod stored;
 mod supplied;
 mod uploads;
 mod upstreams;

@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 use tracing::warn;
 
 use super::dated::Dated;
-use super::{File, FileFormat, Files, event, listing};
+use super::{File, FileFormat, Files, event, listing, split_path};
 use crate::beskar::{Answer, ApiError};
 use crate::layout::{FileName, Repository};
 use crate::{Conditions, Digest, Precondition, StoredBody, Tag};
@@ -96,7 +96,7 @@ impl<F: FileFormat> Files<F> {
         path: &str,
         headers: &HeaderMap,
     ) -> Result<(Repository<F>, FileName, Tag, Precondition), ApiError> {
-        let (repository, name) = split::<F>(path).ok_or_else(|| ApiError::NotFound(path.to_owned()))?;
+        let (repository, name) = split_path::<F>(path).ok_or_else(|| ApiError::NotFound(path.to_owned()))?;
         let (repository, name) = (Repository::from_path(repository)?, name.parse::<FileName>()?);
         let tag = F::tag(name.as_str()).ok_or_else(|| ApiError::NotFound(path.to_owned()))?;
         let content = |manifest: &_| Some(event::file_layer::<F>(manifest)?.digest);
@@ -105,10 +105,6 @@ impl<F: FileFormat> Files<F> {
             .await?;
         Ok((repository, name, tag, precondition))
     }
-}
-
-pub(super) fn split<F: FileFormat>(path: &str) -> Option<(&str, &str)> {
-    path.split_once(&format!("/{}/", F::SEPARATOR))
 }
 
 async fn put_file<F: FileFormat>(

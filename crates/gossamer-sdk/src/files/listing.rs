@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::directory::{self, Entry};
 use super::table::Cursor;
-use super::{BATCH, File, FileFormat, Files, content};
+use super::{BATCH, File, FileFormat, Files, split_path};
 use crate::TaskScope;
 use crate::beskar::{Answer, ApiError, Page, Parameters};
 use crate::layout::{Directory, Repository};
@@ -178,7 +178,7 @@ impl<F: FileFormat> Files<F> {
 
 impl<F: FileFormat> Place<F> {
     fn parse(path: &str) -> Option<Self> {
-        match content::split::<F>(path) {
+        match split_path::<F>(path) {
             Some((repository, directory)) => Some(Self {
                 repository: Repository::from_path(repository).ok()?,
                 directory: directory.parse().ok()?,

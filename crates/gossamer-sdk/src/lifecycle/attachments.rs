@@ -14,7 +14,7 @@ use crate::beskar::ApiError;
 use crate::client::copy::{Attachment, Checked};
 use crate::{
     ClientError, Delegation, Digest, Manifest, Precondition, Reference, RegistryClient, RepositoryName, Tag,
-    TagEntry,
+    TagEntry, layout,
 };
 
 /// The files whose attachments are read or copied at once: enough for the core to commit in groups.
@@ -55,7 +55,7 @@ pub(super) struct Brought {
 
 /// Whether the tag goes only where its subject goes. A file stays a file, whatever its tag is called.
 pub(super) fn is_attachment(entry: &TagEntry) -> bool {
-    is_attached(&entry.tag, &entry.digest) && super::copy::title(&entry.manifest).is_empty()
+    is_attached(&entry.tag, &entry.digest) && layout::title(&entry.manifest).is_empty()
 }
 
 // === impl Attachments ===
@@ -110,7 +110,7 @@ impl<'a> Attachments<'a> {
                 } else if missing.iter().any(|attachment| !attachment.is_report) {
                     // Reports are no loss, since jobs check the target's own manifest.
                     let manifest = self.manifest(self.from, *file).await?;
-                    self.stranded.extend(manifest.map(|manifest| super::copy::title(&manifest).to_owned()));
+                    self.stranded.extend(manifest.map(|manifest| layout::title(&manifest).to_owned()));
                 }
             }
         }

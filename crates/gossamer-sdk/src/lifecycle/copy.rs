@@ -12,7 +12,7 @@ use super::omissions::Omissions;
 use super::{AnyLifecycle, Fields, Promoted, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
 use crate::beskar::ApiError;
 use crate::client::copy::{Checked, Copier};
-use crate::layout::{AnyRepository, Layout, Repository, TITLE};
+use crate::layout::{AnyRepository, Layout, Repository, title};
 use crate::{
     ClientError, Context, Digest, Document, Manifest, Precondition, RepositoryName, Tag, TagEntry,
     matches_pattern,
@@ -595,10 +595,6 @@ impl AnyLifecycle {
 
 fn has_fetched_files(part: &str) -> bool {
     part == "upstream" || part.ends_with(".upstream")
-}
-
-pub(super) fn title(manifest: &Manifest) -> &str {
-    manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE)).map_or("", String::as_str)
 }
 
 /// The tags of a part with their manifests, page by page.

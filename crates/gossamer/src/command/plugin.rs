@@ -8,12 +8,12 @@ mod install;
 mod installed;
 mod logs;
 mod new;
+mod outcome;
+mod place;
 pub(super) mod remove;
 mod rollout;
 mod share;
 mod steps;
-
-pub(super) use install::Place;
 
 use std::process::ExitCode;
 
@@ -21,6 +21,8 @@ use self::rollout::Rollout;
 use crate::api::Api;
 use crate::cli::{Output, Plugin, PluginRun};
 use crate::{bundled, contract};
+
+pub(super) use place::Place;
 
 pub(super) fn run(command: Plugin, address: &str, output: Output) -> anyhow::Result<ExitCode> {
     match command {

@@ -4,21 +4,9 @@ use std::collections::BTreeSet;
 
 use gossamer_sdk::feed::{DeployerQuery, DeployerRights};
 use gossamer_sdk::{ClientError, RegistryClient, RepositoryName};
-use serde::{Deserialize, Serialize};
 
-use crate::store::Saved;
+use crate::store::{Limit, Saved};
 use crate::types::ProjectName;
-
-/// Which rights of its deployer limit a deployment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Limit {
-    /// The plugin of 0.1.0 accepted it, and no core has named its deployer yet. It runs as it did.
-    #[default]
-    Nothing,
-    /// It sees what its deployer may pull.
-    Pull,
-}
 
 /// Asks for the rights of one deployment.
 #[derive(Clone, Debug)]

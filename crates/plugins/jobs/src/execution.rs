@@ -79,7 +79,9 @@ impl Execution {
         let Self { host, project, directory, endpoint, attempt, run, .. } = &self;
         // The right to deploy was checked for this name. That in optimus.yaml is only a claim.
         let secrets = match &self.deployment {
-            Ok(deployment) if self.home.is_some() => host.secrets_of_steps(project, deployment),
+            Ok(deployment) if self.home.is_some() => {
+                host.secrets_of_steps(project, deployment.is_by_administrator)
+            }
             Ok(_) | Err(_) => host.secrets_of(project, self.home.is_some()),
         };
         let key =

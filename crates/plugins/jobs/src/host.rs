@@ -13,7 +13,6 @@ use gossamer_jobs::plugin::Plugins;
 use gossamer_sdk::{Context, PluginError};
 
 use crate::confinement::{self, StepConfinement};
-use crate::deployment::Deployment;
 use crate::permits::Permits;
 use crate::service_accounts::{self, ServiceAccounts};
 use crate::types::ProjectName;
@@ -169,9 +168,9 @@ impl Host {
             .checked_by(move |driver, task| confinement.confine(driver, task, home.as_deref()))
     }
 
-    /// Those for the steps of this deployment.
-    pub(crate) fn secrets_of_steps(&self, project: &ProjectName, deployment: &Deployment) -> Secrets {
-        if deployment.is_by_administrator {
+    /// Those for the steps of a deployment.
+    pub(crate) fn secrets_of_steps(&self, project: &ProjectName, is_by_administrator: bool) -> Secrets {
+        if is_by_administrator {
             self.secrets.bound_to_or_unlisted(&project.to_string())
         } else {
             self.secrets_of(project, true)

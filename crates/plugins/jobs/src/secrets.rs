@@ -15,7 +15,7 @@ pub(crate) async fn problems(
     deployment: &Deployment,
 ) -> io::Result<Vec<check::Finding>> {
     let mut problems = Vec::new();
-    let secrets = host.secrets_of_steps(project, deployment);
+    let secrets = host.secrets_of_steps(project, deployment.is_by_administrator);
     let plugins = host.plugins(deployment.files.path(), true).await?;
     for (name, job) in &deployment.jobs {
         for secret in check::secrets(&job.spec, &plugins).await {

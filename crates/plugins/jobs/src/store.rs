@@ -16,7 +16,6 @@ use time::OffsetDateTime;
 use tokio::sync::watch;
 use tracing::{debug, warn};
 
-use crate::deployer::Limit;
 use crate::history::Sweep;
 use crate::record::{self, Run};
 use crate::types::{LATEST, ProjectName, REQUIRES, Verdict};
@@ -29,6 +28,17 @@ const DEPLOYED: &str = "deployed";
 const ASKED: &str = "asked";
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Which rights of its deployer limit a deployment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Limit {
+    /// The plugin of 0.1.0 accepted it, and no core has named its deployer yet. It runs as it did.
+    #[default]
+    Nothing,
+    /// It sees what its deployer may pull.
+    Pull,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Saved {

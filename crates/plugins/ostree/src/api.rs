@@ -15,8 +15,8 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use crate::format::{Format, Repository};
-use crate::plugin::Ostree;
 use crate::settings::{Properties, Remote, Request, SETTINGS};
+use crate::state::Ostree;
 use crate::store::Store;
 use crate::summaries::{SUMMARY, Summaries};
 use crate::{push, refs};

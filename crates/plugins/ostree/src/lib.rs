@@ -19,6 +19,7 @@ mod push;
 mod refs;
 mod settings;
 mod signature;
+mod state;
 mod store;
 mod summaries;
 mod summary;
@@ -28,7 +29,7 @@ mod upstream;
 mod variant;
 mod walk;
 
-pub use plugin::Ostree;
+pub use state::Ostree;
 
 /// The whole `main` of the plugin's binary. Not generic, so that the plugin is compiled here and not in each caller.
 pub fn main() -> std::process::ExitCode {

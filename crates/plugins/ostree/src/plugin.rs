@@ -17,16 +17,8 @@ use crate::keys::Signer;
 use crate::publish::Publisher;
 use crate::pull::Pulls;
 use crate::settings::SETTINGS_TYPE;
+use crate::state::Ostree;
 use crate::store::Store;
-
-/// The ostree plugin.
-#[derive(Debug)]
-pub struct Ostree {
-    pub(crate) files: Files<Format>,
-    pub(crate) publisher: Arc<Publisher>,
-    pub(crate) scheduler: Arc<Scheduler<Pulls>>,
-    lifecycle: Arc<Lifecycle<Copies>>,
-}
 
 impl Ostree {
     /// Starts without reading the environment. `client` makes the requests to upstreams.

@@ -12,8 +12,8 @@ mod tests;
 use std::{collections::BTreeMap, fs};
 
 use gossamer_format::{
-    About, Content, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Mark,
-    Request, Result, Route, Source, Target, Upload, Upstream,
+    About, Content, Description, Document, Download, Error, Fetch, File, Format, Index, Listing, Lookup,
+    Mark, Request, Result, Route, Source, Target, Upload, Upstream,
 };
 use time::OffsetDateTime;
 
@@ -200,4 +200,11 @@ fn retention_group(version: &str) -> &'static str {
         Stability::Release if version.ends_with(names::INCOMPATIBLE) => "incompatible",
         Stability::Release => "",
     }
+}
+
+/// A fetch of what each file of a version needs.
+fn shared(url: String) -> Fetch {
+    let mut fetch = Fetch::from(url);
+    fetch.shared = true;
+    fetch
 }

@@ -19,7 +19,7 @@ use crate::filename::FileName;
 use crate::names::{Place, Repository};
 use crate::page::FlagOr;
 use crate::page_format::PageFormat;
-use crate::plugin::Pypi;
+use crate::state::Pypi;
 
 /// What separates a repository from its index in a path.
 const INDEX: &str = "/simple/";

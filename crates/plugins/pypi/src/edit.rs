@@ -12,7 +12,7 @@ use crate::file::File;
 use crate::filename::FileName;
 use crate::index::Changed;
 use crate::names::Place;
-use crate::plugin::Pypi;
+use crate::state::Pypi;
 
 /// How often another writer may win the race for a file before the client is told to try again.
 const ATTEMPTS_MAX: u32 = 5;

@@ -18,10 +18,11 @@ mod page_format;
 mod plugin;
 mod spellings;
 mod spool;
+mod state;
 mod upload;
 mod upstream;
 
-pub use plugin::Pypi;
+pub use state::Pypi;
 
 /// The whole `main` of the plugin's binary. Not generic, so that the plugin is compiled here and not in each caller.
 pub fn main() -> std::process::ExitCode {

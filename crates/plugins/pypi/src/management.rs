@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use crate::deleted::Afterwards;
 use crate::error;
 use crate::names::{Place, Repository};
-use crate::plugin::Pypi;
+use crate::state::Pypi;
 use crate::upstream::Document;
 
 /// Projects in one answer, and those whose pages are read at a time.

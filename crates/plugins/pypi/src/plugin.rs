@@ -14,21 +14,12 @@ use crate::file::{CONFIG_TYPE, File};
 use crate::hosted::Projects;
 use crate::index::{Changed, Index};
 use crate::names::Place;
+use crate::state::Pypi;
 use crate::upstream::Upstreams;
 use crate::{api, management};
 
 /// Concurrent uploads, each with its file on disk. Other clients wait.
 const UPLOADS_MAX: usize = 16;
-
-/// The pypi plugin.
-#[derive(Debug)]
-pub struct Pypi {
-    pub(crate) context: Context,
-    pub(crate) index: Arc<Index>,
-    lifecycle: Arc<Lifecycle<Projects>>,
-    pub(crate) uploads: Semaphore,
-    pub(crate) upstreams: Arc<Upstreams>,
-}
 
 impl Plugin for Pypi {
     const NAME: &'static str = "pypi";

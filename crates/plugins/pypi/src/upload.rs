@@ -18,8 +18,8 @@ use crate::hosted::{counting_rule, surplus};
 use crate::index::Changed;
 use crate::inspect::{self, Inspected};
 use crate::names::{Place, Repository};
-use crate::plugin::Pypi;
 use crate::spool::{self, Spooled};
+use crate::state::Pypi;
 use crate::{deleted, spellings, upstream};
 
 /// A file that was received and has passed inspection.

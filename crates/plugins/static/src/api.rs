@@ -12,7 +12,7 @@ use gossamer_sdk::layout::FileName;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::plugin::{Format, Repository};
+use crate::format::{Format, Repository};
 
 /// The parameters of all calls. Handlers reject missing ones that they need.
 #[derive(Debug, Deserialize)]

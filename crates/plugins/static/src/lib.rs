@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod api;
+mod format;
 mod plugin;
 mod upstream;
 mod versions;

@@ -6,18 +6,13 @@ use axum::Router;
 use axum::middleware::from_fn_with_state;
 use gossamer_format::embedded::Proxy;
 use gossamer_sdk::files::{FileFormat, Files};
-use gossamer_sdk::layout::{self, Layout};
+use gossamer_sdk::layout::Layout;
 use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy, Retry};
 
+use crate::format::Format;
 use crate::versions::Versions;
 use crate::{api, upstream};
-
-/// The names and types of Beskar's static plugin.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Format;
-
-pub(crate) type Repository = layout::Repository<Format>;
 
 /// The static plugin.
 #[derive(Debug)]
@@ -25,24 +20,6 @@ pub struct Static {
     files: Files<Format>,
     lifecycle: Arc<Lifecycle<Versions>>,
     proxy: Proxy,
-}
-
-impl Layout for Format {
-    const PLUGIN: &'static str = "static";
-    const CONTENT: &'static str = "files";
-    const RESERVED: &'static str = "\"api\" and /file/ are reserved";
-
-    fn is_reserved(path: &str) -> bool {
-        path.split('/').skip(1).any(|component| component == Self::SEPARATOR)
-    }
-}
-
-impl FileFormat for Format {
-    const CONFIG_TYPE: &'static str = "application/vnd.ciq.static.file.v1.config+json";
-    const FILE_TYPE: &'static str = "application/vnd.ciq.static.v1.file";
-    /// The name under which earlier releases look for a newer table.
-    const SCHEMA: &'static str = "static";
-    const NEEDS_TABLE: bool = false;
 }
 
 impl Plugin for Static {

@@ -9,7 +9,7 @@ use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Origin, Role, numeric_order};
 use gossamer_sdk::{RepositoryName, TagEntry};
 
-use crate::plugin::{Format, Repository};
+use crate::format::{Format, Repository};
 
 /// The endings of signatures and checksums, which stay as long as their file.
 const COMPANIONS: [&str; 8] =

@@ -1,23 +1,16 @@
-//! Uploading and deleting the metadata that is not generated here: groups, advisories, modules …
+//! Receives and recognises the metadata that is not generated here: groups, advisories, modules …
 
 use std::io::Read;
 
 use axum::body::Body;
-use axum::http::HeaderMap;
-use axum::response::Response;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::budget::{RESERVATION_BYTES_MAX, UPLOADS};
-use gossamer_sdk::{
-    BodyReader, ClientError, Conditions, Context, Digest, Image, Manifest, Precondition, Tag,
-};
-use serde_json::json;
+use gossamer_sdk::{BodyReader, ClientError, Context, Digest, Image, Tag};
 
-use crate::answer::stored;
 use crate::compressed;
 use crate::media_types::{EXTRA_CONFIG_TYPE, EXTRA_TYPE_PREFIX};
 use crate::mirror::walk::{Unreadable, Visit, walk};
-use crate::repository::{Part, Repository};
-use crate::state::Yum;
+use crate::repository::Repository;
 
 /// The tags and types that the plugin makes itself.
 const GENERATED: [&str; 6] = ["repomdxml", "properties", "sync", "primary", "filelists", "other"];
@@ -40,52 +33,8 @@ pub(crate) struct ExtraUpload<'a> {
 pub(crate) struct Received {
     pub(crate) tag: Tag,
     pub(crate) image: Image,
-    id: Digest,
-    size: u64,
-}
-
-impl Yum {
-    /// Replaces the repository's metadata of the type that is given, or that the content shows.
-    pub(crate) async fn put_extra(
-        &self,
-        repository: &Repository,
-        upload: ExtraUpload<'_>,
-        headers: &HeaderMap,
-    ) -> Result<Response, ApiError> {
-        self.may_change(repository).await?;
-        let (registry, part) = (&self.context.registry, repository.metadata());
-        let Received { tag, image, id, size } = receive(&self.context, repository, upload).await?;
-        let precondition = self.extra_precondition(repository, &tag, headers).await?;
-        let tagged = registry.commit_image(part, &tag, &image, precondition).await?;
-        let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
-        let is_listed = self.until_listed(repository, Part::Repodata, &tag, tagged).await?;
-        Ok(stored(is_listed, id, json!({ "type": tag, "id": id.hex(), "size": size })))
-    }
-
-    pub(crate) async fn delete_extra(
-        &self,
-        repository: &Repository,
-        kind: &str,
-        headers: &HeaderMap,
-    ) -> Result<(), ApiError> {
-        self.may_change(repository).await?;
-        let tag = tag(kind)?;
-        let precondition = self.extra_precondition(repository, &tag, headers).await?;
-        if !self.reconciler.delete(repository.metadata(), tag, precondition).await? {
-            return Err(ApiError::NotFound(format!("metadata of the type {kind}")));
-        }
-        self.publisher.until_visible(repository).await.map(drop)
-    }
-
-    async fn extra_precondition(
-        &self,
-        repository: &Repository,
-        tag: &Tag,
-        headers: &HeaderMap,
-    ) -> Result<Precondition, ApiError> {
-        let content = |manifest: &Manifest| manifest.layers().first().map(|layer| layer.digest);
-        Conditions::of(headers).present(&self.context.registry, (repository.metadata(), tag), content).await
-    }
+    pub(crate) id: Digest,
+    pub(crate) size: u64,
 }
 
 pub(crate) async fn receive(
@@ -118,7 +67,7 @@ pub(crate) async fn receive(
     Ok(Received { tag, image: image.map_err(ApiError::internal)?, id, size })
 }
 
-fn tag(kind: &str) -> Result<Tag, ApiError> {
+pub(crate) fn tag(kind: &str) -> Result<Tag, ApiError> {
     let tag = if kind == "group" { "comps" } else { kind }
         .parse()
         .ok()

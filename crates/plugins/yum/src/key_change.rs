@@ -11,7 +11,8 @@ use gossamer_sdk::{Context, Digest, PluginError};
 use tracing::{debug, info};
 
 use crate::media_types::REPOMD_SIGNATURE_TYPE;
-use crate::publish::{PUBLIC_KEY_TYPE, shown};
+use crate::publish::PUBLIC_KEY_TYPE;
+use crate::published::shown;
 use crate::publisher::Publisher;
 use crate::repository::Repository;
 use crate::signer::Signer;

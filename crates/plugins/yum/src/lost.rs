@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossamer_sdk::{Context, Digest, PluginError};
 use tracing::{debug, info};
 
-use crate::publish::shown;
+use crate::published::shown;
 use crate::publisher::Publisher;
 use crate::repository::Repository;
 use crate::table::repositories;

@@ -6,10 +6,7 @@ use std::io;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use gossamer_sdk::{
-    ClientError, Context, DatabaseError, Descriptor, Digest, Image, InvalidMediaType, Manifest, Precondition,
-    Reference, Tag,
-};
+use gossamer_sdk::{ClientError, Context, Descriptor, Digest, Image, Manifest, Precondition, Tag};
 use rusqlite::Connection;
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
@@ -20,11 +17,11 @@ use crate::elements::{Codec, Member};
 use crate::event::REPOMD_TAG;
 use crate::media_types::REPOMD_CONFIG_TYPE;
 use crate::metadata::List;
-use crate::properties::{Properties, PropertiesError};
+use crate::properties::Properties;
+use crate::published::{PublishError, shown};
 use crate::repomd::{self, Documents, Record};
 use crate::repository::Repository;
 use crate::signer::Signer;
-use crate::signing::SignError;
 use crate::table::chunks::{self, ChunkVersion};
 use crate::table::{self, extras, repositories};
 
@@ -33,23 +30,6 @@ const COMPRESSED_AT_ONCE: usize = 2;
 
 /// Parts of a list that may queue for the registry; each is a chunk of about 20 KB.
 const PIECES_MAX: usize = 16;
-
-/// Why metadata was not published. The previous metadata stays.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum PublishError {
-    #[error("the registry did not accept the metadata")]
-    Registry(#[from] ClientError),
-    #[error(transparent)]
-    Properties(#[from] PropertiesError),
-    #[error("the plugin's database failed")]
-    Database(#[from] DatabaseError),
-    #[error("cannot compress the metadata")]
-    Compress(#[from] io::Error),
-    #[error("cannot sign the metadata, for lack of a usable signing key")]
-    Sign(#[from] SignError),
-    #[error("the metadata has no media type")]
-    MediaType(#[from] InvalidMediaType),
-}
 
 type Piece = Result<Bytes, io::Error>;
 
@@ -157,15 +137,6 @@ pub(crate) async fn publish_records(
     let repomd = put(context, repository, document).await?;
     publish_documents(context, repository, (Documents { repomd, signature }, files), annotations, present)
         .await
-}
-
-/// The metadata that clients see.
-pub(crate) async fn shown(
-    context: &Context,
-    repository: &Repository,
-) -> Result<Option<(Digest, Manifest)>, PublishError> {
-    let reference = Reference::Tag(REPOMD_TAG.parse().map_err(io::Error::other)?);
-    Ok(context.registry.manifest(repository.metadata(), &reference).await?)
 }
 
 pub(crate) async fn put(

@@ -16,7 +16,8 @@ use tokio::task::JoinSet;
 use tracing::{Instrument as _, debug, info_span, warn};
 
 use crate::catchup::KnownContent;
-use crate::publish::{PublishError, compare, publish};
+use crate::publish::{compare, publish};
+use crate::published::PublishError;
 use crate::repository::Repository;
 use crate::schedule::Schedule;
 use crate::signer::{self, Signer};

@@ -12,7 +12,7 @@ use gossamer_sdk::{Context, Finding, Manifest};
 use tracing::{debug, warn};
 
 use crate::media_types::REPOMD_SIGNATURE_TYPE;
-use crate::publish::{PublishError, shown};
+use crate::published::{PublishError, shown};
 use crate::repository::Repository;
 use crate::signing::SignError;
 use crate::table::repositories;

@@ -79,11 +79,6 @@ impl Civil {
     pub(crate) fn month_name(&self) -> &'static str {
         name(&MONTHS, self.month - 1)
     }
-
-    /// RFC 3339 in UTC, to the second.
-    pub fn timestamp(&self) -> String {
-        super::layout::format(super::layout::named("RFC3339"), self, 0, "UTC")
-    }
 }
 
 fn name(names: &[&'static str], index: i64) -> &'static str {

@@ -114,6 +114,13 @@ pub fn format(layout: &str, at: &Civil, offset: i64, zone: &str) -> String {
     parts(layout).map(part).collect()
 }
 
+impl Civil {
+    /// RFC 3339 in UTC, to the second.
+    pub fn timestamp(&self) -> String {
+        format(named("RFC3339"), self, 0, "UTC")
+    }
+}
+
 /// Nines drop the zeros at the end.
 fn fraction(written: &str, nanosecond: i64) -> String {
     let all = format!("{written:.1}{nanosecond:09}");

@@ -6,9 +6,8 @@ use futures::{TryStreamExt, future};
 use gossamer_disk::Locked;
 use tracing::warn;
 
-use super::directory::HEADER;
 use super::lease::{LOCKS, Lease};
-use super::{BackupError, Target, block_on};
+use super::{BackupError, HEADER, Target, block_on};
 use crate::outage::{Outage, Reason};
 use crate::store::{MARKER, Store};
 

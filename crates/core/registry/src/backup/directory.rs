@@ -16,13 +16,12 @@ use time::OffsetDateTime;
 
 use super::access::{Access, Lock};
 use super::medium::digest;
-use super::{Attachments, BackupError, CatalogCopy, SavedKeys, SavedSecrets, Target};
+use super::{Attachments, BackupError, CatalogCopy, HEADER, SavedKeys, SavedSecrets, Target};
 use crate::blobs::files::present;
 use crate::catalog::sql::Database;
 use crate::catalog::{rows, snapshot};
 
 const FORMAT: Format = Format::new("the backup", 1);
-pub(super) const HEADER: &str = "backup.json";
 const SNAPSHOTS: &str = "snapshots";
 
 /// A writer's unfinished files, in a directory.

@@ -16,10 +16,12 @@ use object_store::{ObjectStore, ObjectStoreExt};
 use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
+use tracing::warn;
 
 use super::files::ListedObject;
-use crate::Error;
+use crate::config::ObjectsConfig;
 use crate::model::UploadId;
+use crate::{Cause, Error};
 
 mod client;
 mod copy;
@@ -32,7 +34,9 @@ mod sink;
 mod small;
 mod transport;
 
+use client::ClientSource;
 pub(crate) use failure::{failed, is_truncated};
+use open::locate;
 pub(crate) use sink::ObjectSink;
 
 /// The prefix of blobs.
@@ -70,6 +74,21 @@ pub(crate) struct Objects {
 // === impl Objects ===
 
 impl Objects {
+    /// Reads credentials from the environment; `options` take precedence. Sends no request.
+    pub(crate) fn open(config: &ObjectsConfig) -> Result<Self, Cause> {
+        let (_, prefix) = locate(&config.url)?;
+        if config.url.query().is_some() || config.url.fragment().is_some() {
+            warn!(
+                "What follows the path in the URL of objects has no effect; settings belong into `options`"
+            );
+        }
+        let last_write = Arc::default();
+        let client = Arc::new(ClientSource::open(config, &last_write)?);
+        let redirect = config.redirect_seconds.map(Duration::from_secs);
+        let buffers = Arc::new(Semaphore::new(BUFFERS_MAX));
+        Ok(Self { client, prefix, redirect, buffers, last_write })
+    }
+
     fn store(&self) -> Arc<dyn ObjectStore> {
         self.client.current().store
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
 
-use super::plan::{Item, Removal};
+use super::removal::{Item, Removal};
 
 /// The state of a repository at one moment. If no rule applies to it, only that of blobs that no manifest references:
 /// nothing else can be removed.

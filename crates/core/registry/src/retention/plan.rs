@@ -12,14 +12,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gossamer_oci::{Digest, RepositoryName, Tag};
-use serde::{Deserialize, Serialize};
+use gossamer_oci::{Digest, Tag};
+use serde::Deserialize;
 use time::{Duration, OffsetDateTime};
 
 use super::attachments::{self, Attachments};
-use super::cascade::Cascade;
 use super::images::OwnRule;
 use super::inventory::Inventory;
+use super::removal::{Item, Removal};
 use crate::immutable::ImmutableTags;
 
 /// How long pushes can keep an unreferenced blob, however busy its repository is.
@@ -47,23 +47,6 @@ pub(crate) struct Rules {
     pub(crate) policy: Arc<CollectionPolicy>,
     pub(crate) own: Option<OwnRule>,
     pub(crate) immutable: ImmutableTags,
-}
-
-/// Something that can be removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Removal {
-    pub repository: RepositoryName,
-    pub item: Item,
-    pub reason: &'static str,
-}
-
-/// What is removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Item {
-    Tag(Tag),
-    Manifest(Digest),
-    Blob(Digest),
 }
 
 /// The time before a collection in which whatever was pushed is safe from it.
@@ -170,26 +153,6 @@ impl Rules {
         let mut rules = self.clone();
         Arc::make_mut(&mut rules.policy).grace_seconds = 0;
         rules
-    }
-}
-
-// === impl Removal ===
-
-impl Removal {
-    pub(crate) fn of_replaced(repository: &RepositoryName, cascade: &Cascade) -> Vec<Self> {
-        let removal = |item, reason| Self { repository: repository.clone(), item, reason };
-        let tags = cascade.tags.keys().map(|tag| removal(Item::Tag(tag.clone()), "its file is removed"));
-        let manifests = cascade.manifests.iter().map(|(digest, with)| {
-            let reason =
-                if with.is_some() { "its file is removed" } else { "its file was replaced or deleted" };
-            removal(Item::Manifest(*digest), reason)
-        });
-        let blobs = cascade.blobs.iter().map(|(blob, ..)| Self::of_blob(repository, *blob));
-        tags.chain(manifests).chain(blobs).collect()
-    }
-
-    pub(crate) fn of_blob(repository: &RepositoryName, blob: Digest) -> Self {
-        Self { repository: repository.clone(), item: Item::Blob(blob), reason: "no manifest references it" }
     }
 }
 

@@ -9,7 +9,7 @@ use gossamer_oci::Digest;
 
 use super::attachments;
 use super::inventory::Inventory;
-use super::plan::{Item, Removal};
+use super::removal::{Item, Removal};
 
 /// The tags and manifests among `removals`, in their order within each slice. A slice ends once it has `size` of them.
 pub(crate) fn split(inventory: &Inventory, mut removals: Vec<Removal>, size: usize) -> Vec<Vec<Removal>> {

@@ -16,16 +16,8 @@ use metrics::counter;
 
 use super::backfill;
 use super::destinations::{Destinations, seat};
-use super::job::{JobContext, JobResult, warn_log};
+use super::job::{HandshakeOutcome, JobContext, JobResult, warn_log};
 use super::transport::Transport;
-
-/// How a handshake ended.
-#[derive(Debug)]
-pub(super) struct Outcome {
-    pub(super) result: Result<(), Failure>,
-    /// Whether events may have become due, even if it failed.
-    pub(super) has_recovered: bool,
-}
 
 struct Handshake<'a, L, D, T> {
     context: &'a JobContext<L, T>,
@@ -54,7 +46,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         JobResult::Handshake {
             subscriber,
             owner: seat(&instance).owner,
-            outcome: Outcome { result, has_recovered },
+            outcome: HandshakeOutcome { result, has_recovered },
         }
     }
 }

@@ -23,7 +23,7 @@ use super::destinations::Destinations;
 use super::receipts::Receipts;
 use super::recent::Recent;
 use super::transport::Transport;
-use super::{MayPull, handshake, metrics, turns};
+use super::{MayPull, metrics, turns};
 
 /// The pause before a subscriber's cursors are read again.
 const CURSORS_RETRY: Duration = Duration::from_secs(1);
@@ -63,7 +63,7 @@ pub(super) enum JobResult {
     Handshake {
         subscriber: SubscriberName,
         owner: Owner,
-        outcome: handshake::Outcome,
+        outcome: HandshakeOutcome,
     },
     /// An owner was told to stop; events in these lanes are due again.
     Stopped {
@@ -112,6 +112,14 @@ pub(super) struct EndedDelivery {
 pub(super) struct FencedOwner {
     pub(super) seat: Seat,
     pub(super) fence: u64,
+}
+
+/// How a handshake ended.
+#[derive(Debug)]
+pub(super) struct HandshakeOutcome {
+    pub(super) result: Result<(), Failure>,
+    /// Whether events may have become due, even if it failed.
+    pub(super) has_recovered: bool,
 }
 
 /// How telling an owner to stop ended.

@@ -7,11 +7,10 @@ use gossamer_node::Chain;
 use gossamer_oci::files::supplied::Serve;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, PluginName, RepositoryName};
-use gossamer_policy::{Decision, Mount};
+use gossamer_policy::Decision;
 use gossamer_server_access::access::{Principal, Purpose, beskar};
 use gossamer_server_base::headers::{
-    ADMISSION, BASE_URL, DELEGATION, GUARDS, REFUSAL, REPOSITORY_URL, STORED, X_ACCEL_BUFFERING, escape,
-    unescape, value,
+    ADMISSION, DELEGATION, GUARDS, REFUSAL, STORED, X_ACCEL_BUFFERING, escape, unescape, value,
 };
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::{Instance, Route};
@@ -23,13 +22,14 @@ use gossamer_server_routing::proxy::misdirected::Misdirected;
 use gossamer_server_routing::proxy::{Failed, InstanceHealth, Pass, Pool, Reached, SendError};
 use http::request::Parts;
 use http::uri::{Authority, Scheme};
-use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
 use tokio::time::{Instant, sleep};
 
 use super::Gateway;
 use super::access::{self, DeferredRefusal, is_management};
+use super::destination::Destination;
 use super::input::{host, used_url};
-use super::mounted::Mounted;
+use super::plugin_headers::{Judging, MEMBERS, urls};
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use super::served::MayServe;
@@ -43,30 +43,6 @@ use crate::responses::problem::Problem;
 /// clients give up after 30.
 const HANDOVER_MAX: Duration = Duration::from_secs(20);
 const HANDOVER_PAUSE: Duration = Duration::from_millis(100);
-
-/// What a group says of each of its members, for `explain`.
-pub(super) const MEMBERS: &str = "gossamer-members";
-
-/// What a plugin is told of the guards and the admission policy.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub(super) struct Judging {
-    /// Who must see a file before the client does.
-    judge: Option<&'static str>,
-    /// The state of what guards leave out of indexes.
-    hiding: Option<String>,
-}
-
-/// Where a policy has sent a request.
-#[derive(Clone)]
-pub(super) struct Destination<'a> {
-    pub(super) plugin: &'a PluginName,
-    /// The repository that the policy named.
-    pub(super) key: Option<&'a str>,
-    /// In the order in which they are tried.
-    pub(super) instances: Vec<Instance>,
-    /// By which they are ranked again if the owner changes. Without one, the request does not wait for that.
-    pub(super) route: Option<&'a Route>,
-}
 
 impl Gateway {
     /// Forwards a request that is authorised for its key, with the delegation for its user. If it fails for a right that the
@@ -407,20 +383,6 @@ fn for_plugin(
     head.version = Version::HTTP_2;
     head.extensions.clear();
     Ok(Request::from_parts(head, body))
-}
-
-/// The headers with the URLs by which the client has reached the plugin and the repository.
-pub(super) fn urls(head: &Parts, plugin: &PluginName) -> Vec<(HeaderName, HeaderValue)> {
-    let Some(used) = used_url(&head.uri, &head.headers, &head.extensions) else { return Vec::new() };
-    let base = match head.extensions.get::<Mount>() {
-        Some(mount) => format!("{used}{}", mount.prefix.as_deref().unwrap_or_default().trim_end_matches('/')),
-        None => format!("{used}/artifacts/{plugin}"),
-    };
-    let mut urls = vec![(BASE_URL, escape(&base))];
-    if let Some(Mounted { prefix, .. }) = head.extensions.get() {
-        urls.push((REPOSITORY_URL, escape(&format!("{used}{prefix}"))));
-    }
-    urls
 }
 
 fn for_client(response: Response<Body>) -> Response<Body> {

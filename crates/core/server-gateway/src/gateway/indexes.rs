@@ -20,8 +20,8 @@ use gossamer_server_routing::directory::Route;
 use http::request::Parts;
 use http::{HeaderValue, Method, Response, StatusCode, header};
 
-use super::forward::{Judging, MEMBERS, urls};
 use super::grouped::part_of;
+use super::plugin_headers::{Judging, MEMBERS, urls};
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access};
 use crate::groups::Members;

@@ -12,10 +12,17 @@ use http::{Extensions, StatusCode, Uri};
 use percent_encoding::percent_decode_str;
 
 use super::accept;
-use super::mounted::Mounted;
 use crate::listeners::Secured;
 use crate::listeners::proxies::{Hop, PublicUrl};
 use crate::responses::problem::Problem;
+
+/// In the extensions of a request that came through the mount of a single repository.
+#[derive(Clone)]
+pub(super) struct Mounted {
+    /// Without a last slash.
+    pub(super) prefix: String,
+    pub(super) has_host: bool,
+}
 
 /// What a policy sees of a request, without its body.
 pub fn input(method: &str, uri: &Uri, headers: &HeaderMap, principal: &Principal) -> Result<Input, Problem> {

@@ -4,15 +4,8 @@ use gossamer_policy::Mount;
 use gossamer_registry::identity::layouts::python_path;
 use http::Request;
 
+use super::input::Mounted;
 use super::{Gateway, input, rewrite};
-
-/// In the extensions of a request that came through such a mount.
-#[derive(Clone)]
-pub(super) struct Mounted {
-    /// Without a last slash.
-    pub(super) prefix: String,
-    pub(super) has_host: bool,
-}
 
 impl Gateway {
     /// Gives such a request the repository's own path, so that all checks see that. Returns whether it was one.

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 
 use super::body::RequestBody;
 use super::canary::{PolicyRequest, Ruling};
-use super::forward::Destination;
+use super::destination::Destination;
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access, decide, input, replicas, rewrite};
 use crate::admission::{Admission, Question};

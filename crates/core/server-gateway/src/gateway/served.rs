@@ -8,8 +8,8 @@ use gossamer_server_access::access::{Action, Missing, Principal};
 use http::request::Parts;
 use http::{HeaderMap, Request, Response, StatusCode, header};
 
+use super::destination::Destination;
 use super::fetched::trail_to;
-use super::forward::Destination;
 use super::modified::Modified;
 use super::record_builder::RecordBuilder;
 use super::{BlobAnswers, Gateway, access, admitted, blob};

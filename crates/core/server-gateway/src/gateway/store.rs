@@ -15,7 +15,7 @@ use http::request::Parts;
 use http::{HeaderMap, Request, Response, StatusCode};
 
 use super::access::{self, DeferredRefusal};
-use super::forward::Destination;
+use super::destination::Destination;
 use super::record_builder::RecordBuilder;
 use super::{Gateway, replicas};
 use crate::responses::problem::Problem;

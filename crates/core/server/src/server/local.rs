@@ -15,7 +15,7 @@ use gossamer_wire::Generation;
 use tokio::task::spawn_blocking;
 
 use super::in_force::InForce;
-use super::reload::Reloadable;
+use super::reloadable::Reloadable;
 use super::{Setup, StartError};
 use crate::access::{Access, AccessError, AdminToken, Administrators};
 use crate::admission::Compiled;

@@ -10,18 +10,13 @@ use gossamer_policy::Policies;
 use super::InvalidSetup;
 use super::in_force::{InForce, Sections};
 use super::local::LocalState;
-use crate::access::{Access, AccessError, Rules};
-use crate::admission::{Admission, Compiled};
+use super::reloadable::Reloadable;
+use crate::access::{Access, AccessError};
+use crate::admission::Admission;
 use crate::decisions::Decisions;
 use crate::error::StartError;
 use crate::issuer::Issuer;
 use crate::settings::Settings;
-
-/// The policies of a configuration.
-pub(super) struct Reloadable {
-    pub(super) rules: Rules,
-    pub(super) admission: Option<Compiled>,
-}
 
 pub(super) struct Reloader {
     file: Option<PathBuf>,
@@ -32,20 +27,6 @@ pub(super) struct Reloader {
     admission: Admission,
     decisions: Arc<Decisions>,
     issuer: Issuer,
-}
-
-impl Reloadable {
-    pub(super) fn read(settings: &Settings, policies: &Policies) -> Result<Self, AccessError> {
-        let accepts_certificates = settings.tls.client_authorities.is_some();
-        Ok(Self {
-            rules: Rules::new(policies.clone(), &settings.access, accepts_certificates)?,
-            admission: settings
-                .admission
-                .as_ref()
-                .map(|admission| admission.compile(policies))
-                .transpose()?,
-        })
-    }
 }
 
 impl Reloader {

@@ -11,7 +11,7 @@ use gossamer_node::Address;
 
 use gossamer_server_resources::resources::Carried;
 
-use super::reload::Reloadable;
+use super::reloadable::Reloadable;
 use super::{Addresses, short_names};
 use crate::access::Administrators;
 use crate::error::StartError;

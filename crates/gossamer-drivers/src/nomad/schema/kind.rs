@@ -5,7 +5,7 @@ use std::str::FromStr;
 use serde_json::{Map, Value};
 
 use super::Mismatch;
-use super::expression::Words;
+use super::words::Words;
 
 /// A type in HCL.
 #[derive(Clone, Debug, PartialEq, Eq)]

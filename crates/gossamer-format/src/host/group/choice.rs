@@ -6,8 +6,8 @@ use gossamer_sdk::Digest;
 use gossamer_sdk::files::calls::{Package, Survey, Surveyed};
 
 use super::member::{self, Member, Publication};
-use super::records::{AllRecords, Records, Stored};
 use super::source::Recorded;
+use super::stored::{AllRecords, Records, Stored};
 use super::{Group, as_plugin, short};
 use crate::host::notes;
 use crate::host::store::Repository;

@@ -3,7 +3,8 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::reservations::Reservation;
+use serde::{Deserialize, Serialize};
+
 use super::short;
 use crate::host::settings::Settings;
 use crate::host::store::Repository;
@@ -58,6 +59,13 @@ impl Step {
             && !self.settings.reserved.is_empty()
             && rules::is_reserved(&self.settings.reserved, package)
     }
+}
+
+/// A pattern of names that a member has reserved.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Reservation {
+    pub(super) member: String,
+    pub(super) pattern: String,
 }
 
 impl Member {
@@ -217,6 +225,27 @@ pub(super) fn assigned<'a>(
             publishers.iter().copied().filter(|member| member.is_assigned_by(group, package)).collect();
         (!chosen.is_empty()).then_some(chosen)
     })
+}
+
+impl Reservation {
+    /// Its parts among the names for which the member is included.
+    pub(super) fn within(&self, member: &Member) -> Vec<Self> {
+        let included = member.path().flat_map(|step| &step.names);
+        let patterns = included.filter(|pattern| self.covers(pattern)).chain([&self.pattern]);
+        let patterns = patterns.filter(|pattern| member.admits(pattern));
+        patterns.map(|pattern| Self { member: self.member.clone(), pattern: pattern.clone() }).collect()
+    }
+
+    pub(super) fn covers(&self, name: &str) -> bool {
+        rules::is_reserved(std::slice::from_ref(&self.pattern), name)
+    }
+
+    /// The member's own settings then say what it reserves.
+    pub(super) fn has_returned(&self, members: &[Member], group: &Member, name: &str) -> bool {
+        members
+            .iter()
+            .any(|it| it.name() == self.member && it.is_within(&group.repository) && it.admits(name))
+    }
 }
 
 #[cfg(test)]

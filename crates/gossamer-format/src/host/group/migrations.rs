@@ -5,8 +5,9 @@
 
 use super::Group;
 use super::member::Member;
-use super::records::{AllRecords, Stored, file_name};
+use super::records::file_name;
 use super::source::Mark;
+use super::stored::{AllRecords, Stored};
 use crate::Result;
 
 /// The limit that 0.4.0 had.

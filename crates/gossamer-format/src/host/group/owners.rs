@@ -7,8 +7,8 @@ use time::OffsetDateTime;
 
 use super::Group;
 use super::member::{self, Member, Publication};
-use super::records::Stored;
 use super::source::{Mark, Recorded};
+use super::stored::Stored;
 use crate::Result;
 use crate::host::row::Row;
 

@@ -2,22 +2,23 @@
 //!
 //! The first use of a name writes its record. Before a source leaves, the names that nobody has used yet get theirs.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use futures::future::try_join_all;
 use gossamer_sdk::files::calls::{Commit, Expected, PutFile};
-use gossamer_sdk::{Digest, without_quota};
+use gossamer_sdk::without_quota;
 use tokio::time::Instant;
 use tracing::warn;
 
 use super::choice::Choice;
 use super::member::{self, Member, Publication};
 use super::source::{Mark, Record};
+use super::stored::{AllRecords, Records, Stored};
 use super::uploads::unless_broken;
 use super::{Group, Selection, as_plugin};
-use crate::host::row::{self, Row};
+use crate::host::row;
 use crate::host::settings::{LEASE, Settings};
 use crate::host::store::{OWNERS, Repository, hashed, query};
 use crate::host::{Hosting, Shared};
@@ -39,34 +40,6 @@ struct HasSource;
 struct HasRecords {
     until: Instant,
     is_so: bool,
-}
-
-/// A record as the registry has it.
-#[derive(Clone)]
-pub(super) struct Stored {
-    pub(super) file: String,
-    manifest: Digest,
-    pub(super) mark: Mark,
-}
-
-/// The records that concern one name.
-#[derive(Default)]
-pub(super) struct Records<'a> {
-    pub(super) all: Vec<Record<'a>>,
-    /// The record that the group that is asked has of the name itself.
-    pub(super) own: Option<Stored>,
-}
-
-/// All records of each group, by the names of their files.
-pub(super) type AllRecords = BTreeMap<Repository, HashMap<String, Stored>>;
-
-impl Stored {
-    /// A record that cannot be read must not pass for none.
-    fn read(row: &Row) -> Result<Self> {
-        let unreadable = |_| Error::internal("cannot read the record of a name's source; upgrade the plugin");
-        let mark = row.file.facts.parse().map_err(unreadable)?;
-        Ok(Self { file: row.file.name.clone(), manifest: row.manifest, mark })
-    }
 }
 
 // === reading ===

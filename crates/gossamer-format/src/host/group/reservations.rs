@@ -3,24 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::Group;
-use super::member::Member;
+use super::member::{Member, Reservation};
 use crate::host::settings::LEASE;
 use crate::host::store::Repository;
 use crate::host::{Shared, row};
-use crate::{Error, Facts, File, Result, rules};
+use crate::{Error, Facts, File, Result};
 
 /// The group's record of the patterns.
 const FILE: &str = "reservations";
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Reservation {
-    member: String,
-    pattern: String,
-}
 
 /// In the cache.
 struct Leased {
@@ -71,27 +64,6 @@ impl Group {
             }
         }
         all
-    }
-}
-
-impl Reservation {
-    /// Its parts among the names for which the member is included.
-    fn within(&self, member: &Member) -> Vec<Self> {
-        let included = member.path().flat_map(|step| &step.names);
-        let patterns = included.filter(|pattern| self.covers(pattern)).chain([&self.pattern]);
-        let patterns = patterns.filter(|pattern| member.admits(pattern));
-        patterns.map(|pattern| Self { member: self.member.clone(), pattern: pattern.clone() }).collect()
-    }
-
-    fn covers(&self, name: &str) -> bool {
-        rules::is_reserved(std::slice::from_ref(&self.pattern), name)
-    }
-
-    /// The member's own settings then say what it reserves.
-    fn has_returned(&self, members: &[Member], group: &Member, name: &str) -> bool {
-        members
-            .iter()
-            .any(|it| it.name() == self.member && it.is_within(&group.repository) && it.admits(name))
     }
 }
 

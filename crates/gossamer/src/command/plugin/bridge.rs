@@ -9,7 +9,7 @@ use gossamer_agent::bridge::{Bridge, Overrides};
 use gossamer_agent::discovery;
 use gossamer_sdk::Options;
 
-use super::install::Place;
+use super::place::Place;
 use crate::cli::{self, Output, PluginBridge};
 use crate::command::stop_signal;
 use crate::{logging, print};

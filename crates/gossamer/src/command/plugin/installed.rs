@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use gossamer_install::{Installed, Installer, Mesh, Options, Platform, State, Verdict};
+use gossamer_server::api::calls;
 use serde_json::{Value, json};
 
-use super::install::{Place, failure, report};
+use super::outcome::{failure, report};
+use super::place::Place;
 use super::steps::{self, Bars};
 use crate::api::Api;
 use crate::cli::{self, Output, PluginClean, PluginVerify};
@@ -38,7 +40,7 @@ pub(super) async fn diff(place: cli::Place, api: &Api, output: Output) -> anyhow
 
 /// The versions that the plugins of the mesh announce. None if no core can be asked.
 async fn announced(api: &Api, output: Output) -> Option<Mesh> {
-    let answer = match api.read::<gossamer_server::api::Plugins>("/api/v1/plugins").await {
+    let answer = match api.ask(calls::PLUGINS).await {
         Ok(answer) => answer.typed,
         Err(error) => {
             if output == Output::Text {

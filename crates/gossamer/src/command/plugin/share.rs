@@ -3,7 +3,8 @@
 use gossamer_install::{Error, Installer, Options, Origin, Published};
 use serde_json::json;
 
-use super::install::{Place, failure, report};
+use super::outcome::{failure, report};
+use super::place::Place;
 use super::steps::Bars;
 use crate::api::Api;
 use crate::cli::{Output, PluginShare};

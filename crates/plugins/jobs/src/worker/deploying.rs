@@ -11,11 +11,11 @@ use time::OffsetDateTime;
 use tracing::{info, warn};
 
 use super::Worker;
-use crate::deployer::{Deployer, Limit};
+use crate::deployer::Deployer;
 use crate::deployment::{Deployment, shortened};
 use crate::history::{REPLAYED_MAX, check_sweepable, late_upstream, unwritten};
 use crate::secrets;
-use crate::store::{Error, Saved};
+use crate::store::{Error, Limit, Saved};
 use crate::types::Verdict;
 
 /// Jobs of other projects that a deployment looks for.

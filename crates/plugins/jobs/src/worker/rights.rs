@@ -4,9 +4,9 @@ use gossamer_sdk::Finding;
 use tokio::time::Instant;
 
 use super::{Project, RETRY_AFTER, View, Worker};
-use crate::deployer::{CheckError, Deployer, Limit, Rights};
+use crate::deployer::{CheckError, Deployer, Rights};
 use crate::record::Run;
-use crate::store::Error;
+use crate::store::{Error, Limit};
 
 /// Whether a run may start.
 pub(super) enum Permission {

@@ -2,12 +2,12 @@
 
 use std::{fs, io::Read as _};
 
-use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream, text};
+use gossamer_format::{Error, Facts, File, Result, Upstream, text};
 use time::OffsetDateTime;
 
 use super::content::{self, Info, SMALL_BYTES_MAX, require};
 use super::names::{self, Resource};
-use super::sumdb;
+use super::{shared, sumdb};
 
 /// The versions in a list, or the one that a query resolves to.
 pub(super) fn index(path: &str, upstream: &Upstream) -> Result<Vec<File>> {
@@ -54,13 +54,6 @@ pub(super) fn time(file: &File, upstream: &Upstream) -> Result<Option<OffsetDate
     }
     // The author chooses the commit's date, so it can only make a version younger.
     Ok(answer.last_modified.map(|modified| commit.map_or(modified, |commit| commit.max(modified))))
-}
-
-/// For what each file of a version needs.
-pub(super) fn shared(url: String) -> Fetch {
-    let mut fetch = Fetch::from(url);
-    fetch.shared = true;
-    fetch
 }
 
 /// The file's facts are its hash in the checksum database, if it has one.

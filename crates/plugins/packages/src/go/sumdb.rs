@@ -2,7 +2,7 @@
 
 use gossamer_format::{Download, Error, Facts, File, Kind, Result, Source, Upstream};
 
-use super::{content::require, names};
+use super::{content::require, names, shared};
 
 /// The database, and the path below it.
 fn split(name: &str) -> (&str, &str) {
@@ -57,7 +57,7 @@ pub(super) fn locate(mut file: File, upstream: &Upstream) -> Result<File> {
 pub(super) fn add_hash(mut file: File, upstream: &Upstream) -> Result<File> {
     let lookup = names::encode(&format!("lookup/{}@{}", file.package, file.version));
     if let Some((_, url)) = address(&lookup, upstream).filter(|_| !file.name.ends_with(".info"))
-        && let Some(answer) = upstream.find(super::proxy::shared(url))?
+        && let Some(answer) = upstream.find(shared(url))?
     {
         let suffix = if file.name.ends_with(".mod") { "/go.mod" } else { "" };
         let start = format!("{} {}{suffix} h1:", file.package, file.version);

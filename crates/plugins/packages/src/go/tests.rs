@@ -155,7 +155,7 @@ fn only_the_named_database_is_asked() {
 
     upstream.options.insert("sumdb_url".into(), "https://sum.example/".into());
     assert_eq!(find(supported, &upstream).unwrap().url.unwrap(), "https://sum.example/latest");
-    let need = Need::Fetch(super::proxy::shared("https://sum.example/lookup/a.b@v1.0.0".into()));
+    let need = Need::Fetch(shared("https://sum.example/lookup/a.b@v1.0.0".into()));
     assert_eq!(find(zip, &upstream).unwrap_err(), Error::Needs(need.into()));
 
     upstream.options.insert("sumdb".into(), "off".into());

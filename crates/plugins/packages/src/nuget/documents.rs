@@ -9,7 +9,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::audit;
 use super::metadata::Metadata;
-use super::names::is_package;
+use super::names::{is_package, registration_url};
 use super::search::Query;
 
 /// All are below the service index, since clients send their login unasked only there.
@@ -110,8 +110,4 @@ fn leaf_document(url: &str, file: &File) -> Value {
 
 fn content_url(url: &str, file: &File) -> String {
     format!("{url}/v3/content/{}", escape::path(&file.name))
-}
-
-pub(super) fn registration_url(url: &str, file: &File, document: &str) -> String {
-    format!("{url}/v3/registration/{}/{document}.json", escape::path(&file.package))
 }

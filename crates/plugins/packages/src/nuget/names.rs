@@ -1,6 +1,6 @@
 //! A version has two files: `ID/VERSION/ID.VERSION.nupkg` and `ID/VERSION/ID.nuspec`, all in lower case. Pure.
 
-use gossamer_format::{Error, File, Result};
+use gossamer_format::{Error, File, Result, escape};
 
 use super::version::Version;
 
@@ -54,4 +54,8 @@ pub(super) fn is_package(file: &File) -> bool {
 
 pub(super) fn is_file(name: &str) -> bool {
     name.ends_with(".nupkg") || name.ends_with(".nuspec")
+}
+
+pub(super) fn registration_url(url: &str, file: &File, document: &str) -> String {
+    format!("{url}/v3/registration/{}/{document}.json", escape::path(&file.package))
 }

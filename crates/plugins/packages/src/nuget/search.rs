@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use url::form_urlencoded;
 
-use super::documents::registration_url;
 use super::metadata::Metadata;
+use super::names::registration_url;
 use super::version::Version;
 
 const TAKE_DEFAULT: usize = 20;

@@ -14,6 +14,7 @@ use serde::Deserialize as _;
 use url::Url;
 
 use super::{METADATA, foreign, version};
+use crate::filename::FileName;
 use crate::page::{Entry, FlagOr, ProjectPage};
 use crate::page_format::PageFormat;
 
@@ -37,7 +38,8 @@ impl Format for Simple {
 
     /// Only for an import, which has the name of a distribution.
     fn route(&self, request: &Request) -> Result<Target> {
-        let (project, _) = crate::import::identify(&request.path).map_err(Error::invalid)?;
+        let file = request.path.parse::<FileName>().map_err(|error| Error::invalid(error.to_string()))?;
+        let project = file.project.to_string();
         Ok(Target::File(super::download(&project, &request.path)))
     }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
 use crate::Static;
-use crate::plugin::Format;
+use crate::format::Format;
 
 const DOCS: &str = "artifacts/static/docs";
 

@@ -3,12 +3,10 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use object_store::ObjectStore;
-use object_store::signer::Signer;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::open::{Options, connect};
+use super::open::{Client, Options, connect};
 use super::probe::LastWrite;
 use crate::Cause;
 use crate::config::ObjectsConfig;
@@ -28,12 +26,6 @@ const CREDENTIALS: [&str; 8] = [
     "service_account_path",
     "application_credentials",
 ];
-
-#[derive(Clone, Debug)]
-pub(super) struct Client {
-    pub(super) store: Arc<dyn ObjectStore>,
-    pub(super) signer: Option<Arc<dyn Signer>>,
-}
 
 pub(super) enum ClientSource {
     Fixed(Client),

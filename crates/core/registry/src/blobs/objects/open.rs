@@ -11,16 +11,12 @@ use object_store::gcp::{GoogleCloudStorage, GoogleCloudStorageBuilder, GoogleCon
 use object_store::path::Path;
 use object_store::signer::Signer;
 use object_store::{BackoffConfig, ClientConfigKey, ObjectStore, ObjectStoreScheme, RetryConfig};
-use tokio::sync::Semaphore;
 use tracing::warn;
 use url::Url;
 
-use super::client::{Client, ClientSource};
 use super::probe::LastWrite;
 use super::transport::{Connector, IDLE};
-use super::{BUFFERS_MAX, Objects};
 use crate::Cause;
-use crate::config::ObjectsConfig;
 
 /// The pauses add up to at most 6 seconds. The time limit is generous, or a long request would get no retry.
 const RETRY: RetryConfig = RetryConfig {
@@ -54,21 +50,10 @@ const URL_FORMS: &str = "the URL of objects must be s3://bucket/prefix, gs://buc
 
 pub(super) type Options = BTreeMap<String, String>;
 
-impl Objects {
-    /// Reads credentials from the environment; `options` take precedence. Sends no request.
-    pub(crate) fn open(config: &ObjectsConfig) -> Result<Self, Cause> {
-        let (_, prefix) = locate(&config.url)?;
-        if config.url.query().is_some() || config.url.fragment().is_some() {
-            warn!(
-                "What follows the path in the URL of objects has no effect; settings belong into `options`"
-            );
-        }
-        let last_write = Arc::default();
-        let client = Arc::new(ClientSource::open(config, &last_write)?);
-        let redirect = config.redirect_seconds.map(Duration::from_secs);
-        let buffers = Arc::new(Semaphore::new(BUFFERS_MAX));
-        Ok(Self { client, prefix, redirect, buffers, last_write })
-    }
+#[derive(Clone, Debug)]
+pub(super) struct Client {
+    pub(super) store: Arc<dyn ObjectStore>,
+    pub(super) signer: Option<Arc<dyn Signer>>,
 }
 
 pub(super) fn connect(url: &Url, options: Options, last_write: &Arc<LastWrite>) -> Result<Client, Cause> {
@@ -86,7 +71,7 @@ pub(super) fn connect(url: &Url, options: Options, last_write: &Arc<LastWrite>) 
 }
 
 /// The kind of store, and the prefix within the bucket.
-fn locate(url: &Url) -> Result<(ObjectStoreScheme, Path), Cause> {
+pub(super) fn locate(url: &Url) -> Result<(ObjectStoreScheme, Path), Cause> {
     if url.password().is_some() {
         return Err("the URL of objects must not hold credentials; put them into options_file".into());
     }

@@ -10,7 +10,8 @@ use object_store::path::Path;
 use tokio::sync::Semaphore;
 
 use super::Objects;
-use super::client::{Client, ClientSource};
+use super::client::ClientSource;
+use super::open::Client;
 use crate::blobs::sink::{Refusal, Room};
 
 #[tokio::test]

@@ -12,8 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{CoreInput, Dispatcher, HOLDINGS_KEPT, REMIND_AFTER, Stopping};
 use crate::fanout::destinations::{Destinations, seat};
-use crate::fanout::handshake::Outcome;
-use crate::fanout::job::{JobContext, JobResult, warn_log};
+use crate::fanout::job::{HandshakeOutcome, JobContext, JobResult, warn_log};
 use crate::fanout::transport::Transport;
 use crate::fanout::turns::Turns;
 
@@ -60,7 +59,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         else {
             return;
         };
-        let outcome = Outcome { result: Err(Failure::Unreachable), has_recovered: false };
+        let outcome = HandshakeOutcome { result: Err(Failure::Unreachable), has_recovered: false };
         let broken_off = JobResult::Handshake { subscriber: subscriber.clone(), owner, outcome };
         let job = self
             .spawn(broken_off, self.context.clone().handshake(instance.clone(), Arc::clone(&self.current)));
@@ -93,7 +92,12 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         }
     }
 
-    pub(super) fn handshake_ended(&mut self, subscriber: SubscriberName, owner: Owner, outcome: Outcome) {
+    pub(super) fn handshake_ended(
+        &mut self,
+        subscriber: SubscriberName,
+        owner: Owner,
+        outcome: HandshakeOutcome,
+    ) {
         let Some(known) = self.subscribers.get_mut(&subscriber) else { return };
         let Some(Handshake { instance, state: State::Running(_, waiting) }) = known.handshakes.remove(&owner)
         else {

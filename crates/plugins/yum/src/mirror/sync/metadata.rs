@@ -19,6 +19,7 @@ use crate::mirror::download::{Wanted, fetch};
 use crate::mirror::index::{self, Listed};
 use crate::mirror::relocate;
 use crate::publish::{self, PUBLIC_KEY_FILE, PUBLIC_KEY_TYPE};
+use crate::published;
 use crate::repomd::{self, Blob, Documents, Record};
 
 /// The annotation that says whether the upstream has signed its metadata. Without it, the published signature does.
@@ -177,7 +178,7 @@ impl SyncRun<'_> {
         let context = &self.mirrors.context;
         Ok(match prepared {
             Prepared::Original(documents, layers) => {
-                let present = publish::shown(context, self.repository).await?;
+                let present = published::shown(context, self.repository).await?;
                 publish::publish_documents(
                     context,
                     self.repository,

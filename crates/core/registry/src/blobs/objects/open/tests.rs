@@ -1,6 +1,8 @@
 //! Tests of URLs and options. Signing a URL shows where an object would go, without any request.
 
 use super::*;
+use crate::blobs::objects::Objects;
+use crate::config::ObjectsConfig;
 
 const S3: &str = "access_key_id = key\nsecret_access_key = hush\nregion = eu-west-1\n";
 const AZURE: &str = "account_key = aHVzaA==\n";
