@@ -5,13 +5,16 @@ pub(crate) mod scheme;
 use std::time::Duration;
 
 use anyhow::Context;
+use futures::future::BoxFuture;
 use gossamer_egress::Trust;
 use gossamer_failure::find;
 use gossamer_oci::push::Step;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, media_type};
+use gossamer_server::api::calls::{self, Call};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Body, ClientBuilder, Method, RequestBuilder, Response, StatusCode};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -116,8 +119,7 @@ impl Api {
         }
     }
 
-    /// For a call that has its credentials in its body.
-    pub(crate) fn unauthenticated(&self, method: Method, path: &str) -> RequestBuilder {
+    fn unauthenticated(&self, method: Method, path: &str) -> RequestBuilder {
         self.http.request(method, format!("{}{path}", self.address))
     }
 
@@ -181,35 +183,87 @@ impl Api {
 
     /// Like [`send`](Self::send), but none for 404.
     pub(crate) async fn find(&self, request: RequestBuilder) -> anyhow::Result<Option<Response>> {
-        match self.send(request).await {
-            Err(error)
-                if error
-                    .downcast_ref::<Failure>()
-                    .is_some_and(|failure| failure.class == Class::NotFound) =>
-            {
-                Ok(None)
-            }
-            sent => sent.map(Some),
-        }
+        if_found(self.send(request).await)
     }
 
-    /// Makes a call of the admin API.
+    /// Sends `request`, and reads its answer as JSON.
     pub(crate) async fn call<T: DeserializeOwned>(
         &self,
         request: RequestBuilder,
     ) -> anyhow::Result<Answer<T>> {
-        let json: Value = self.send(request).await?.json().await.context("the core's answer is not JSON")?;
+        let json = self.json(request).await?;
         Ok(Answer { typed: T::deserialize(&json).context("cannot read the core's answer")?, json })
-    }
-
-    pub(crate) async fn read<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Answer<T>> {
-        self.call(self.request(Method::GET, path)).await
     }
 
     /// Sends a GET request for `path` and parses the JSON of the answer.
     pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
-        let response = self.send(self.request(Method::GET, path)).await?;
-        response.json().await.context("the core's answer is not JSON")
+        self.json(self.request(Method::GET, path)).await
+    }
+
+    /// The future is boxed, so that the many instances of [`call`](Self::call) share its code.
+    fn json(&self, request: RequestBuilder) -> BoxFuture<'_, anyhow::Result<Value>> {
+        Box::pin(async { self.send(request).await?.json().await.context("the core's answer is not JSON") })
+    }
+}
+
+// === the typed calls of the admin API ===
+
+impl Api {
+    /// Makes a call that takes no input.
+    pub(crate) fn ask<A: DeserializeOwned>(
+        &self,
+        call: Call<(), A>,
+    ) -> impl Future<Output = anyhow::Result<Answer<A>>> {
+        self.call(self.request_of(call))
+    }
+
+    /// Makes a call with its query or body.
+    pub(crate) fn ask_with<'a, I: Serialize, A: DeserializeOwned>(
+        &'a self,
+        call: Call<I, A>,
+        input: &I,
+    ) -> impl Future<Output = anyhow::Result<Answer<A>>> + use<'a, I, A> {
+        self.call(self.request_with(call, input))
+    }
+
+    /// Makes a call that has its credentials in its body, without those of this client.
+    pub(crate) async fn ask_unauthenticated<I: Serialize, A: DeserializeOwned>(
+        &self,
+        call: Call<I, A>,
+        body: &I,
+    ) -> anyhow::Result<Answer<A>> {
+        self.call(self.unauthenticated(method(call.endpoint().method), &call.path()).json(body)).await
+    }
+
+    /// The request of [`ask`](Self::ask), for callers that add to it or read the response themselves.
+    pub(crate) fn request_of<A>(&self, call: Call<(), A>) -> RequestBuilder {
+        self.request(method(call.endpoint().method), &call.path())
+    }
+
+    /// The request of [`ask_with`](Self::ask_with).
+    pub(crate) fn request_with<I: Serialize, A>(&self, call: Call<I, A>, input: &I) -> RequestBuilder {
+        let of_call = call.endpoint().method;
+        let request = self.request(method(of_call), &call.path());
+        if of_call == calls::Method::Get { request.query(input) } else { request.json(input) }
+    }
+}
+
+fn method(of_call: calls::Method) -> Method {
+    match of_call {
+        calls::Method::Get => Method::GET,
+        calls::Method::Post => Method::POST,
+        calls::Method::Put => Method::PUT,
+        calls::Method::Delete => Method::DELETE,
+    }
+}
+
+/// Turns the failure for a 404 into none.
+pub(crate) fn if_found<T>(result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+    match result {
+        Err(error) if error.downcast_ref::<Failure>().is_some_and(|it| it.class == Class::NotFound) => {
+            Ok(None)
+        }
+        result => result.map(Some),
     }
 }
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
+use gossamer_server::api::calls;
 use gossamer_server::{Addresses, Server, Settings, StartError};
 use serde_json::{Value, json};
 
@@ -136,7 +137,7 @@ async fn start(
 /// Waits until the core routes to all started instances and knows the agent, or prints where to look.
 async fn until_routed(api: &Api, instances: usize, has_agent: bool) -> anyhow::Result<()> {
     for _ in 0..ROUTED_CHECKS_MAX {
-        let plugins = api.read::<gossamer_server::api::Plugins>("/api/v1/plugins").await?.typed.plugins;
+        let plugins = api.ask(calls::PLUGINS).await?.typed.plugins;
         let admitted = plugins
             .iter()
             .flat_map(|plugin| &plugin.instances)

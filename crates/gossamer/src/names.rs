@@ -14,8 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Context as _;
 use gossamer_oci::RepositoryName;
 use gossamer_oci::refusal::Code;
-use gossamer_server::api::{Repositories, RepositoriesQuery};
-use reqwest::Method;
+use gossamer_server::api::{ContentRepositoryQuery, RepositoriesQuery, calls};
 
 use self::meaning::{Meaning, format_of};
 pub(crate) use self::meaning::{literal, short, shortened};
@@ -121,8 +120,8 @@ pub(crate) async fn filter(api: &Api, given: &str) -> anyhow::Result<Filter> {
 
 /// Any name has settings, which are the defaults, so a typing error would pass unnoticed. `name` is in full.
 pub(crate) async fn warn_if_absent(api: &Api, name: &str) {
-    let asked = api.request(Method::GET, "/api/v1/content/repository").query(&[("repository", name)]);
-    if api.send(asked).await.is_err_and(|error| Failure::code_of(&error) == Some(Code::UnknownRepository)) {
+    let described = api.ask_with(calls::CONTENT_REPOSITORY, &ContentRepositoryQuery::of(name)).await;
+    if described.is_err_and(|error| Failure::code_of(&error) == Some(Code::UnknownRepository)) {
         eprintln!("Warning: {} does not exist yet. `gossamer ls` shows the names.", short(name));
     }
 }
@@ -168,8 +167,7 @@ pub(crate) async fn search(api: &Api, words: &str) -> anyhow::Result<Vec<Reposit
     query.search = Some(words.to_owned());
     let mut found: Vec<RepositoryName> = Vec::new();
     loop {
-        let page: Repositories =
-            api.call(api.request(Method::GET, "/api/v1/browse").query(&query)).await?.typed;
+        let page = api.ask_with(calls::BROWSE, &query).await?.typed;
         for name in page.repositories {
             found.push(name.parse().context("the core has listed an invalid name")?);
         }

@@ -244,15 +244,18 @@ fn a_page_of_another_site_changes_nothing_in_dev() {
 }
 
 fn names_every_route(site: &Site, document: &Value) {
-    let routes = site.run(
-        HOST,
-        &format!(
-            "grep -rhoE '\\.route\\(\"/api/v1/[^\"]+' {}/../crates/core/server-http/src/http",
-            super::CONFIG
-        ),
-    );
-    let mut routes: Vec<_> =
-        routes.lines().map(|line| line.replace(".route(\"", "").replace('*', "")).collect();
+    let core = format!("{}/../crates/core", super::CONFIG);
+    let in_routers = |pattern: &str| {
+        site.run(HOST, &format!("grep -rhoP '{pattern}' {core}/server-http/src/http || true"))
+    };
+    let table = std::fs::read_to_string(format!("{core}/server-api/src/api/calls/table.rs")).unwrap();
+    let path_of = |call: &str| {
+        let line = table.lines().find(|line| line.trim_start().starts_with(&format!("{call}: "))).unwrap();
+        format!("/api/v1/{}", line.split('"').nth(1).unwrap())
+    };
+    let mut routes: Vec<_> = in_routers(r"\bcalls::\K[A-Z_]+\b").lines().map(path_of).collect();
+    routes.extend(in_routers(r#"\.route\("\K/api/v1/[^"]+"#).lines().map(str::to_owned));
+    routes.iter_mut().for_each(|route| route.retain(|letter| letter != '*'));
     // One loop adds these.
     for kind in ["users", "teams", "rules", "repository-settings", "webhooks", "guards", "plugin-settings"] {
         routes.extend([format!("/api/v1/{kind}"), format!("/api/v1/{kind}/{{name}}")]);

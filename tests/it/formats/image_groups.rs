@@ -55,10 +55,21 @@ async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_serv
     assert_eq!(status(&mesh, Method::GET, &format!("all/base/blobs/{}", oci::digest(b"base"))).await, 200);
     assert!(run(&mesh, "explain GET /v2/all/web/manifests/1").contains("shop/web"));
 
+    let listed = run(&mesh, "ls all");
+    let has_row = |start: [&str; 2]| listed.lines().any(|row| row.split_whitespace().take(2).eq(start));
+    assert!(has_row(["all/web", "shop/web"]) && listed.contains("hub/"), "{listed}");
+    let of_web: serde_json::Value = serde_json::from_str(&run(&mesh, "ls all/web --output json")).unwrap();
+    let tag = &of_web["entries"][0];
+    assert_eq!([&of_web["repository"], &tag["name"], &tag["member"]], ["all/web", "1", "shop/web"]);
+    refuses(&mesh, "ls all/absent", "all is a group");
+    refuses(&mesh, "repo delete all/web:1 --yes", "all is a group, and serves all/web from shop/web");
+    refuses(&mesh, "repo delete all/absent:1 --yes", "all is a group");
+
     assert_eq!(status(&mesh, Method::POST, "shop/base/blobs/uploads/").await, 409);
     run(&mesh, "repo set all --reserve base");
     let patched = mesh.push("shop/base", "1", &image("patched")).await;
     assert_eq!(pulled(&mesh, "all/base:1").await, patched);
+    assert!(run(&mesh, "ls all/base").contains("shop/base"));
 
     run(&mesh, "repo set all --remove --reserve web");
     run(&mesh, "repo delete shop/web --yes");

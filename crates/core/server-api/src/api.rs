@@ -31,6 +31,8 @@ macro_rules! requests {
 mod access;
 mod artifact;
 mod authority;
+#[doc(hidden)]
+pub mod calls;
 mod console;
 mod content;
 mod decisions;

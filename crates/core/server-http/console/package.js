@@ -3,6 +3,7 @@
 import { aboutRepository } from "./about.js";
 import { packageActions, versionActions } from "./actions.js";
 import { isInstallable, refusalOf, refusedAmong } from "./admission.js";
+import { get } from "./api.js";
 import { details } from "./artifact.js";
 import { blockButton } from "./blocking.js";
 import { contents, firstPage, marksFrom, shownPage } from "./contents.js";
@@ -143,19 +144,16 @@ async function inMember(view, group, query) {
   return { view: { ...view, rest: member, query: new URLSearchParams(changed) }, about, query: changed };
 }
 
-/** Like the group, it prefers a member that has published the package. @param {Repository} group @param {string} name */
-async function memberWith(group, name) {
-  /** @type {ContentEntry[]} */
-  const found = [];
-  /** @type {number | null} */
-  let offset = 0;
-  while (offset !== null) {
-    const page = await readEntries(group, { view: "packages", filter: name, sort: "name", offset: String(offset) });
-    found.push(...page.entries.filter((one) => one.name === name));
-    const hasPassed = found.length > 0 && page.entries.at(-1)?.name !== name;
-    offset = hasPassed ? null : page.next;
-  }
-  return (found.find((one) => !one.is_fetched) ?? found[0])?.member;
+/** The core lists only the members that the group asks for the package. @param {Repository} group @param {string} name */
+async function memberWith({ repository }, name) {
+  const page = await get("content/entries", {
+    repository,
+    view: "packages",
+    package: name,
+    members: true,
+    sort: "version",
+  });
+  return page.entries[0]?.member;
 }
 
 /** @param {Deadline} deadline @param {Promise<Described | undefined>} coming @returns {Promise<Described>} */

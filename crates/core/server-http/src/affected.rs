@@ -9,13 +9,12 @@ use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::{Error, Registry};
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api, texts};
+use gossamer_server_browse::content::timestamp;
 use gossamer_server_gateway::admission::guards::{Entry, Extent, Guards, Selection, Unchecked};
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
 use tokio::sync::Semaphore;
-
-use crate::content::timestamp;
 
 const VERSIONS_MAX: usize = 5000;
 /// Of each version in a list.

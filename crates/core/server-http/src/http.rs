@@ -37,7 +37,7 @@ use axum::{Extension, Router};
 pub use self::image_names::FurtherPort;
 use crate::activity::Activity;
 use crate::health::Health;
-use crate::search::Search;
+use gossamer_server_browse::search::Search;
 use gossamer_server_gateway::admission::Admission;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::sandbox;

@@ -228,6 +228,26 @@ pub(crate) async fn is_private_elsewhere(
     Ok(false)
 }
 
+/// The stored repository from which a group serves a name. No upstream is asked, and nothing is recorded.
+pub(crate) async fn stored_member(
+    registry: &Registry,
+    layout: &Layout,
+    name: &RepositoryName,
+) -> Result<Option<RepositoryName>, Error> {
+    let Some(candidates) = layout.candidates(name.as_str()) else { return Ok(None) };
+    let holders = Holders::read(registry, &candidates).await?;
+    if is_private_elsewhere(registry, layout, &holders).await? {
+        return Ok(None);
+    }
+    let chosen = match holders.choice() {
+        Choice::Member(member) => vec![member],
+        Choice::Oldest(all) => Vec::from_iter(holders.oldest(all).await?),
+        Choice::FirstUpstream(all) => all,
+        Choice::Unconfirmed(_) | Choice::Gone => Vec::new(),
+    };
+    Ok(chosen.into_iter().find(|it| holders.stored.contains(it)).map(|it| it.repository.clone()))
+}
+
 /// Gives a name to the member that has got a push through the group, also in the groups between them.
 pub(crate) async fn record_upload(
     registry: &Registry,

@@ -2,14 +2,11 @@
 
 pub mod activity;
 mod affected;
-mod artifact;
-mod content;
 mod deployers;
 mod doctor;
 pub mod health;
 pub mod http;
 mod image_groups;
-pub mod search;
 #[cfg(test)]
 #[path = "../../server-access/src/testing.rs"]
 mod testing;

@@ -2,19 +2,17 @@
 
 mod exchange;
 
-use gossamer_server::api::{self, AccessTokens, AccessTokensQuery, NewAccessToken};
-use reqwest::Method;
+use gossamer_server::api::{self, AccessTokens, AccessTokensQuery, NewAccessToken, calls};
 use serde_json::{Value, json};
 
 use super::answer::date;
 use super::resource::Resource;
-use crate::api::{Answer, Api};
+use crate::api::Api;
 use crate::cli::{AccessToken, AccessTokenCreate, Output};
 use crate::duration::seconds;
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 
-const PATH: &str = "/api/v1/access-tokens";
 const ID_LENGTH: usize = 16;
 
 pub(super) async fn run(command: AccessToken, api: &Api, output: Output) -> anyhow::Result<()> {
@@ -26,9 +24,8 @@ pub(super) async fn run(command: AccessToken, api: &Api, output: Output) -> anyh
             list(&read(api, owner.or(all.then(|| "*".to_owned()))).await?, output)
         }
         AccessToken::Resume { token, owner } => {
-            let request =
-                api.request(Method::POST, &format!("{PATH}/{}/resume", id(api, token, owner).await?));
-            let resumed: Answer<api::AccessToken> = api.call(request).await?;
+            let id = id(api, token, owner).await?;
+            let resumed = api.ask(calls::RESUME_ACCESS_TOKEN.of(&id)).await?;
             if let Some(reason) = &resumed.typed.ended {
                 anyhow::bail!("the token still does not work: {reason}");
             }
@@ -37,8 +34,9 @@ pub(super) async fn run(command: AccessToken, api: &Api, output: Output) -> anyh
             })
         }
         AccessToken::Revoke { token, owner } => {
-            let request = api.request(Method::DELETE, &format!("{PATH}/{}", id(api, token, owner).await?));
-            api.call(request).await?.print(output, |api::AccessToken { name, owner, .. }| {
+            let id = id(api, token, owner).await?;
+            let revoked = api.ask(calls::REVOKE_ACCESS_TOKEN.of(&id)).await?;
+            revoked.print(output, |api::AccessToken { name, owner, .. }| {
                 println!("Revoked the token {name} of {owner}.");
             })
         }
@@ -53,7 +51,7 @@ async fn create(options: AccessTokenCreate, api: &Api, output: Output) -> anyhow
     wanted.repositories = names::of_token(api, &options.repositories).await?;
     wanted.rights = options.rights;
     wanted.ttl_seconds = options.ttl.as_deref().map(seconds).transpose()?;
-    let created = api.call(api.request(Method::POST, PATH).json(&wanted)).await?;
+    let created = api.ask_with(calls::CREATE_ACCESS_TOKEN, &wanted).await?;
     created.print(output, |api::AccessToken { id, owner, expires, token, .. }| {
         eprintln!(
             "Created {id}, valid until {}. It allows no more than the access rules give {owner}.",
@@ -68,8 +66,7 @@ pub(super) async fn read(api: &Api, owner: Option<String>) -> anyhow::Result<Vec
     query.owner = owner;
     let mut all = Vec::new();
     loop {
-        let AccessTokens { tokens, next, .. } =
-            api.call(api.request(Method::GET, PATH).query(&query)).await?.typed;
+        let AccessTokens { tokens, next, .. } = api.ask_with(calls::ACCESS_TOKENS, &query).await?.typed;
         all.extend(tokens);
         query.after = next;
         if query.after.is_none() {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use gossamer_guards::source::{Settings, Source};
 use gossamer_oci::Tag;
-use gossamer_server::api::AdvisorySources;
+use gossamer_server::api::{AdvisorySources, calls};
 use reqwest::{Method, RequestBuilder};
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -87,7 +87,7 @@ fn path(name: &str) -> anyhow::Result<String> {
 }
 
 async fn sources(api: &Api) -> anyhow::Result<Answer<AdvisorySources>> {
-    api.call(api.request(Method::GET, "/api/v1/advisories")).await
+    api.ask(calls::ADVISORIES).await
 }
 
 /// Shows the progress of a sync. Returns what it could not read.

@@ -6,8 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use gossamer_oci::refusal::words;
-use gossamer_server::api::{ApplyResources, ResourceChanges, Resources};
-use reqwest::Method;
+use gossamer_server::api::{ApplyResources, ExportQuery, ResourceChanges, Resources, calls};
 use serde_json::Value;
 
 use super::{resource, team};
@@ -20,8 +19,9 @@ const WOULD_UNDO: &str = "This would undo changes that were made by other means:
 const HAS_UNDONE: &str = "This has undone changes that were made by other means:";
 
 pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
-    let request = api.request(Method::GET, "/api/v1/export?stamp=true");
-    let mut exported = api.call::<Value>(request).await?.json;
+    let mut query = ExportQuery::default();
+    query.stamp = true;
+    let mut exported = api.ask_with(calls::EXPORT.untyped(), &query).await?.json;
     let stored = names::all_parts(api).await?;
     for kind in ["teams", "rules", "webhooks"] {
         for pattern in items_mut(&mut exported, kind).flat_map(|resource| items_mut(resource, "repositories"))
@@ -102,7 +102,7 @@ fn list_undone(heading: &str, undone: &[String]) {
 }
 
 async fn send(api: &Api, call: &ApplyResources) -> anyhow::Result<Answer<ResourceChanges>> {
-    let answer = api.call(api.request(Method::POST, "/api/v1/apply").json(call)).await;
+    let answer = api.ask_with(calls::APPLY, call).await;
     let is_refused =
         |error: &anyhow::Error| Failure::status_of(error).is_some_and(|status| status.is_client_error());
     answer.map_err(|error| {

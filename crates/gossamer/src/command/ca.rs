@@ -1,7 +1,6 @@
 //! `gossamer ca`: the mesh's certificate authority.
 
-use gossamer_server::api::Authority;
-use reqwest::Method;
+use gossamer_server::api::{Authority, calls};
 
 use super::answer::date;
 use super::token::print_endings;
@@ -9,11 +8,11 @@ use crate::api::Api;
 use crate::cli::{Ca, Output};
 
 pub(super) async fn run(command: Ca, api: &Api, output: Output) -> anyhow::Result<()> {
-    let request = match command {
-        Ca::Show => api.request(Method::GET, "/api/v1/ca"),
-        Ca::Rotate => api.request(Method::POST, "/api/v1/ca/rotate"),
+    let call = match command {
+        Ca::Show => calls::AUTHORITY,
+        Ca::Rotate => calls::ROTATE_AUTHORITY,
     };
-    api.call(request).await?.print(output, show)
+    api.ask(call).await?.print(output, show)
 }
 
 fn show(authority: &Authority) {

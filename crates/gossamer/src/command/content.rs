@@ -3,10 +3,10 @@
 use anyhow::ensure;
 use gossamer_oci::refusal::Code;
 use gossamer_server::api::{
-    ContentEntries, ContentEntry, ContentRepositories, ContentRepository, RepositorySummary,
+    ContentEntriesQuery, ContentEntry, ContentRepositoriesQuery, ContentRepository, ContentRepositoryQuery,
+    RepositorySummary, calls,
 };
 use gossamer_wildcard::split_version;
-use reqwest::Method;
 
 use crate::api::Api;
 use crate::exit::{Class, Failure};
@@ -19,16 +19,33 @@ const ONLY_OWN: &str = "Write a package as NAME@VERSION, and a file or a ref by 
 pub(super) struct Content<'a> {
     pub(super) api: &'a Api,
     pub(super) repository: Resolved,
+    /// Whether lists also have what the members of this group store.
+    pub(super) with_members: bool,
 }
 
 /// The repositories whose short names contain these words.
 pub(super) async fn repositories(api: &Api, words: &str) -> anyhow::Result<Vec<RepositorySummary>> {
+    let mut query = ContentRepositoriesQuery::default();
+    query.filter = Some(words.to_owned());
+    all_repositories(api, query).await
+}
+
+/// The repositories that a group of images can serve.
+pub(super) async fn in_group(api: &Api, group: &str) -> anyhow::Result<Vec<RepositorySummary>> {
+    let mut query = ContentRepositoriesQuery::default();
+    query.group = Some(group.to_owned());
+    all_repositories(api, query).await
+}
+
+async fn all_repositories(
+    api: &Api,
+    mut query: ContentRepositoriesQuery,
+) -> anyhow::Result<Vec<RepositorySummary>> {
+    query.sort = Some("name".to_owned());
     let mut all: Vec<RepositorySummary> = Vec::new();
     loop {
-        let after = all.last().map_or("", |last| &last.repository);
-        let query = [("sort", "name"), ("filter", words), ("after", after)];
-        let request = api.request(Method::GET, "/api/v1/content/repositories").query(&query);
-        let page: ContentRepositories = api.call(request).await?.typed;
+        query.after = Some(all.last().map(|last| last.repository.clone()).unwrap_or_default());
+        let page = api.ask_with(calls::CONTENT_REPOSITORIES, &query).await?.typed;
         ensure!(!page.is_partial, partial());
         all.extend(page.repositories);
         if page.next.is_none() {
@@ -39,11 +56,15 @@ pub(super) async fn repositories(api: &Api, words: &str) -> anyhow::Result<Vec<R
 
 /// `name` is in full.
 pub(super) async fn exists(api: &Api, name: &str) -> anyhow::Result<bool> {
-    let request = api.request(Method::GET, "/api/v1/content/repository").query(&[("repository", name)]);
-    match api.call::<ContentRepository>(request).await {
+    Ok(describe(api, name).await?.is_some())
+}
+
+/// None if there is no such repository. `name` is in full.
+pub(super) async fn describe(api: &Api, name: &str) -> anyhow::Result<Option<ContentRepository>> {
+    match api.ask_with(calls::CONTENT_REPOSITORY, &ContentRepositoryQuery::of(name)).await {
         // For the name of a part, the core answers with its repository.
-        Ok(found) => Ok(found.typed.repository == name),
-        Err(error) if Failure::code_of(&error) == Some(Code::UnknownRepository) => Ok(false),
+        Ok(found) => Ok((found.typed.repository == name).then_some(found.typed)),
+        Err(error) if Failure::code_of(&error) == Some(Code::UnknownRepository) => Ok(None),
         Err(error) => Err(error),
     }
 }
@@ -65,7 +86,7 @@ fn partial() -> Failure {
 impl<'a> Content<'a> {
     pub(super) async fn of(api: &'a Api, given: &str) -> anyhow::Result<Self> {
         let repository = names::ask(api, given).await?;
-        Ok(Self { api, repository })
+        Ok(Self { api, repository, with_members: false })
     }
 
     pub(super) fn has_packages(&self) -> bool {
@@ -74,21 +95,26 @@ impl<'a> Content<'a> {
 
     /// Its tags, its packages or its top directory.
     pub(super) async fn top(&self) -> anyhow::Result<Vec<ContentEntry>> {
-        self.entries(&self.repository.answer.view, "name", &[]).await
+        self.entries(self.query(&self.repository.answer.view, "name")).await
     }
 
     pub(super) async fn directory(&self, path: &str) -> anyhow::Result<Vec<ContentEntry>> {
-        self.entries("files", "name", &[("directory", path)]).await
+        let mut query = self.query("files", "name");
+        query.directory = Some(path.to_owned());
+        self.entries(query).await
     }
 
     /// The highest comes first.
     pub(super) async fn versions(&self, package: &str) -> anyhow::Result<Vec<ContentEntry>> {
-        self.entries("packages", "version", &[("package", package)]).await
+        let mut query = self.query("packages", "version");
+        query.package = Some(package.to_owned());
+        self.entries(query).await
     }
 
     pub(super) async fn files_of(&self, package: &str, version: &str) -> anyhow::Result<Vec<ContentEntry>> {
-        let files = self.entries("packages", "name", &[("package", package), ("version", version)]).await?;
-        Ok(served(files))
+        let mut query = self.query("packages", "name");
+        (query.package, query.version) = (Some(package.to_owned()), Some(version.to_owned()));
+        Ok(served(self.entries(query).await?))
     }
 
     /// The name under which a package is stored, for formats that accept several spellings.
@@ -98,14 +124,18 @@ impl<'a> Content<'a> {
         if !self.versions(package).await?.is_empty() {
             return Ok(package.to_owned());
         }
-        let alike = self.entries("packages", "name", &[("filter", package)]).await?;
+        let mut query = self.query("packages", "name");
+        query.filter = Some(package.to_owned());
+        let alike = self.entries(query).await?;
         let same = alike.into_iter().find(|other| normalised(&other.name) == normalised(package));
         Ok(same.map_or_else(|| package.to_owned(), |same| same.name))
     }
 
     /// The file with this path, if there is one.
     pub(super) async fn file(&self, path: &str) -> anyhow::Result<Vec<ContentEntry>> {
-        Ok(served(self.entries("files", "name", &[("file", path.trim_start_matches('/'))]).await?))
+        let mut query = self.query("files", "name");
+        query.file = Some(path.trim_start_matches('/').to_owned());
+        Ok(served(self.entries(query).await?))
     }
 
     /// The files of `NAME@VERSION`, or else the file with this path, which may have an `@` too.
@@ -131,20 +161,20 @@ impl<'a> Content<'a> {
             .advise(format!("See `gossamer ls {repository}{package}`."))
     }
 
-    async fn entries(
-        &self,
-        view: &str,
-        sort: &str,
-        selection: &[(&str, &str)],
-    ) -> anyhow::Result<Vec<ContentEntry>> {
+    fn query(&self, view: &str, sort: &str) -> ContentEntriesQuery {
+        let mut query = ContentEntriesQuery::default();
+        // A name in a group of images stores nothing itself.
+        let stored = self.repository.answer.member.as_deref().unwrap_or(self.repository.name());
+        (query.repository, query.view) = (stored.to_owned(), view.to_owned());
+        (query.sort, query.members) = (Some(sort.to_owned()), self.with_members);
+        query
+    }
+
+    async fn entries(&self, mut query: ContentEntriesQuery) -> anyhow::Result<Vec<ContentEntry>> {
         let mut all: Vec<ContentEntry> = Vec::new();
         loop {
-            let after = all.last().map_or("", |last| &last.name);
-            let query =
-                [("repository", self.repository.name()), ("view", view), ("sort", sort), ("after", after)];
-            let request =
-                self.api.request(Method::GET, "/api/v1/content/entries").query(&query).query(selection);
-            let page: ContentEntries = self.api.call(request).await?.typed;
+            query.after = Some(all.last().map(|last| last.name.clone()).unwrap_or_default());
+            let page = self.api.ask_with(calls::CONTENT_ENTRIES, &query).await?.typed;
             ensure!(!page.is_partial, partial());
             all.extend(page.entries);
             if page.next.is_none() {
@@ -154,11 +184,11 @@ impl<'a> Content<'a> {
     }
 }
 
-/// Keeps one file of each name: the own one, or else the one that was fetched last.
+/// Keeps one file of each name and member: the own one, or else the one that was fetched last.
 fn served(mut files: Vec<ContentEntry>) -> Vec<ContentEntry> {
     files.sort_by_cached_key(|file| {
-        (file.name.clone(), file.is_fetched, std::cmp::Reverse(file.pushed.clone()))
+        (file.name.clone(), file.member.clone(), file.is_fetched, std::cmp::Reverse(file.pushed.clone()))
     });
-    files.dedup_by(|later, first| later.name == first.name);
+    files.dedup_by(|later, first| later.name == first.name && later.member == first.member);
     files
 }

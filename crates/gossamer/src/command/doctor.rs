@@ -1,6 +1,6 @@
 //! `gossamer doctor`: finds likely causes of problems in the mesh, with advice.
 
-use gossamer_server::api::{Diagnosis, Finding};
+use gossamer_server::api::{Diagnosis, Finding, calls};
 
 use crate::api::Api;
 use crate::cli::Output;
@@ -9,7 +9,7 @@ use crate::exit::{Class, Failure};
 /// Succeeds if there are no findings; otherwise fails with an exit code of its own. Warnings are about meshes that
 /// work, so they must not fail the scripts that check those.
 pub(super) async fn run(api: &Api, output: Output) -> anyhow::Result<()> {
-    let answer = api.read("/api/v1/doctor").await?;
+    let answer = api.ask(calls::DOCTOR).await?;
     answer.print(output, |diagnosis| print!("{}", describe(diagnosis)))?;
     match answer.typed.findings.len() {
         0 => Ok(()),

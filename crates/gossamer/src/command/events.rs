@@ -7,14 +7,11 @@ mod verify;
 mod what;
 
 use gossamer_server::api::{
-    self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents,
-    Replayed, Subscriber,
+    self, Event, EventDetails, EventsQuery, Lane, Lanes, LanesQuery, ReplayEvents, Subscriber, calls,
 };
-use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::answer::{cell, short};
-use super::policy::encoded;
 use crate::api::Api;
 use crate::cli::{Events, EventsList, EventsReplay, Output};
 use crate::{names, print};
@@ -66,8 +63,7 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     let (mut events, mut next, mut more) = (Vec::new(), after, true);
     while more && events.len() < limit {
         (query.after, query.limit) = (next, Some(limit - events.len()));
-        let page =
-            api.call::<api::Events>(api.request(Method::GET, "/api/v1/events").query(&query)).await?.typed;
+        let page = api.ask_with(calls::EVENTS, &query).await?.typed;
         events.extend(page.events);
         (next, more) = (page.next, page.next.is_some());
     }
@@ -104,7 +100,7 @@ fn row(event: &Event) -> [String; 7] {
 // === show ===
 
 async fn show(sequence: u64, api: &Api, output: Output) -> anyhow::Result<()> {
-    api.read(&format!("/api/v1/events/{sequence}")).await?.print(output, show_details)
+    api.ask(calls::EVENT.of(sequence)).await?.print(output, show_details)
 }
 
 fn show_details(EventDetails { log, event, manifest, subscribers, .. }: &EventDetails) {
@@ -169,8 +165,7 @@ async fn replay(options: EventsReplay, api: &Api, output: Output) -> anyhow::Res
     body.through = through;
     body.after = from.map(|from| from.saturating_sub(1));
     loop {
-        let answer =
-            api.call::<Replayed>(api.request(Method::POST, "/api/v1/events/replay").json(&body)).await?.typed;
+        let answer = api.ask_with(calls::REPLAY_EVENTS, &body).await?.typed;
         replayed += answer.replayed;
         (body.after, body.since) = (answer.next, None);
         if answer.next.is_none() {
@@ -191,7 +186,7 @@ async fn replay(options: EventsReplay, api: &Api, output: Output) -> anyhow::Res
 async fn lanes(plugin: Option<&str>, api: &Api, output: Output) -> anyhow::Result<()> {
     let mut query = LanesQuery::default();
     query.subscriber = plugin.map(str::to_owned);
-    api.call(api.request(Method::GET, "/api/v1/events/lanes").query(&query)).await?.print(output, show_lanes)
+    api.ask_with(calls::LANES, &query).await?.print(output, show_lanes)
 }
 
 fn show_lanes(Lanes { log, subscribers, gaps, damaged, unhandled, .. }: &Lanes) {
@@ -284,8 +279,7 @@ async fn give_up(plugin: &str, repository: &str, api: &Api, output: Output) -> a
         let mut lane = Lane::default();
         lane.subscriber = plugin.to_owned();
         lane.repository = part;
-        let request = api.request(Method::POST, "/api/v1/events/lanes/give-up").json(&lane);
-        let answer = api.call::<GivenUp>(request).await?;
+        let answer = api.ask_with(calls::GIVE_UP, &lane).await?;
         if output == Output::Text {
             println!("{} continues without event {}", names::short(&lane.repository), answer.typed.sequence);
         }
@@ -304,7 +298,7 @@ async fn give_up(plugin: &str, repository: &str, api: &Api, output: Output) -> a
 async fn held(plugin: &str, api: &Api) -> anyhow::Result<Vec<String>> {
     let mut query = LanesQuery::default();
     query.subscriber = Some(plugin.to_owned());
-    let lanes = api.call::<Lanes>(api.request(Method::GET, "/api/v1/events/lanes").query(&query)).await?;
+    let lanes = api.ask_with(calls::LANES, &query).await?;
     let mut held = Vec::new();
     for subscriber in lanes.typed.subscribers {
         held.extend(subscriber.held.into_iter().map(|lane| lane.repository));
@@ -315,8 +309,7 @@ async fn held(plugin: &str, api: &Api) -> anyhow::Result<Vec<String>> {
 }
 
 async fn forget(name: &str, api: &Api, output: Output) -> anyhow::Result<()> {
-    let request = api.request(Method::DELETE, &format!("/api/v1/events/subscribers/{}", encoded(name)));
-    api.call::<Forgotten>(request)
+    api.ask(calls::FORGET_SUBSCRIBER.of(name))
         .await?
         .print(output, |_| println!("Forgot {name}: the log no longer keeps events for it"))
 }

@@ -1,25 +1,26 @@
 //! `gossamer explain`: explains how a request is routed.
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::{DecisionQuery, ExplainQuery, Explanation, Replay, Replica, RuleBody, WhyNot};
-use reqwest::{Method, RequestBuilder};
+use gossamer_server::api::{
+    DecisionQuery, ExplainQuery, Explanation, Replay, Replica, RuleBody, WhyNot, calls,
+};
 use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::answer::cell;
-use crate::api::Api;
+use crate::api::{Answer, Api};
 use crate::cli::{Explain, Output};
 use crate::exit::{Class, Failure};
 
 pub(super) async fn run(options: Explain, api: &Api, output: Output) -> anyhow::Result<()> {
-    api.call(request(options, api)?).await?.print(output, |record| print!("{}", describe(record)))
+    ask(options, api).await?.print(output, |record| print!("{}", describe(record)))
 }
 
 /// The most that fits into the target of a request when every byte is escaped.
 const DATA_BYTES_MAX: usize = 8 << 10;
 
-fn request(options: Explain, api: &Api) -> anyhow::Result<RequestBuilder> {
+async fn ask(options: Explain, api: &Api) -> anyhow::Result<Answer<Explanation>> {
     let Explain { why_not, headers, user, groups, data, subject, url } = options;
     let lines = |lines: Vec<String>| (!lines.is_empty()).then(|| lines.join("\n"));
     let Some(url) = url else {
@@ -35,14 +36,14 @@ fn request(options: Explain, api: &Api) -> anyhow::Result<RequestBuilder> {
         );
         let mut query = DecisionQuery::default();
         query.why_not = why_not;
-        return Ok(api.request(Method::GET, &format!("/api/v1/decisions/{subject}")).query(&query));
+        return api.ask_with(calls::DECISION.of(&subject), &query).await;
     };
     let mut query = ExplainQuery::default();
     (query.method, query.url, query.principal) =
         (Some(subject.to_ascii_uppercase()), url, user.as_deref().map(principal));
     (query.groups, query.headers, query.why_not) = (lines(groups), lines(headers), why_not);
     query.body = data.as_deref().map(body).transpose()?;
-    Ok(api.request(Method::GET, "/api/v1/explain").query(&query))
+    api.ask_with(calls::EXPLAIN, &query).await
 }
 
 /// A plain name is that of an account.

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use gossamer_server::api::{Collect, Collection, Removal, Restored};
-use reqwest::Method;
-use serde::de::DeserializeOwned;
+use gossamer_server::api::{Collect, Collection, Removal, Restored, calls};
 
 use super::managed::Managed;
-use crate::api::{Answer, Api};
+use crate::api::Api;
 use crate::cli::{Gc, Output};
 use crate::exit::{Class, Failure};
 use crate::{duration, names};
@@ -24,7 +22,7 @@ pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Resul
     (body.dry_run, body.force, body.grace_seconds, body.orphan_days) =
         (dry_run, force.then_some(true), grace_seconds, orphan_days);
     if !undo {
-        let answer = patiently::<Collection>(api, "/api/v1/gc", &body).await?;
+        let answer = patiently(api.ask_with(calls::COLLECT, &body)).await?;
         answer.print(output, |collection| print!("{}{}", list(&collection.removals), summary(collection)))?;
         answer
             .typed
@@ -34,15 +32,15 @@ pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Resul
             .for_each(|warning| eprintln!("warning: {warning}"));
         return Ok(());
     }
-    let path = match repository.as_deref().map(|given| given.trim_matches('/')) {
-        None => "/api/v1/gc/undo".to_owned(),
+    let call = match repository.as_deref().map(|given| given.trim_matches('/')) {
+        None => calls::UNDO_COLLECTION,
         Some(given) => {
             let is_image = names::is_image(api, given).await?;
             let name = if is_image { given.to_owned() } else { Managed::parse(api, given)?.name };
-            format!("/api/v1/gc/undo/{}", name.parse::<gossamer_oci::RepositoryName>()?)
+            calls::UNDO_CLEAN_UP.of(name.parse::<gossamer_oci::RepositoryName>()?.as_str())
         }
     };
-    let answer = patiently::<Restored>(api, &path, &body).await?;
+    let answer = patiently(api.call::<Restored>(api.request_of(call).json(&body))).await?;
     if let Some(name) = repository.filter(|_| answer.typed.restored + answer.typed.not_restored == 0) {
         names::resolve(api, &name).await?.require(gossamer_policy::Verb::Keep)?;
         let failure = Failure::new(Class::NotFound, format!("{name} has no clean-up to undo"));
@@ -64,8 +62,8 @@ pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Resul
     }
 }
 
-async fn patiently<T: DeserializeOwned>(api: &Api, path: &str, body: &Collect) -> anyhow::Result<Answer<T>> {
-    let mut call = std::pin::pin!(api.call(api.request(Method::POST, path).json(body)));
+async fn patiently<T>(call: impl Future<Output = T>) -> T {
+    let mut call = std::pin::pin!(call);
     loop {
         match tokio::time::timeout(PROGRESS_EVERY, call.as_mut()).await {
             Ok(answer) => return answer,

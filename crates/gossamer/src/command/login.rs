@@ -7,8 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use gossamer_oci::refusal::Code;
-use gossamer_server::api::Session;
-use reqwest::Method;
+use gossamer_server::api::{Session, calls};
 use serde_json::json;
 
 use super::answer::date;
@@ -62,7 +61,7 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
 /// Changes the password first if that is asked for, or if it is temporary.
 async fn check(address: &str, login: &mut Login, new_password_file: Option<&Path>) -> anyhow::Result<()> {
     let api = Api::with(address, login.clone())?;
-    let checked = api.send(api.request(Method::GET, "/api/v1/version")).await;
+    let checked = api.send(api.request_of(calls::VERSION)).await;
     let is_temporary =
         checked.as_ref().is_err_and(|error| Failure::code_of(error) == Some(Code::TemporaryPassword));
     let account = api.token().and_then(|token| token.split_once(':'));
@@ -88,11 +87,11 @@ async fn check(address: &str, login: &mut Login, new_password_file: Option<&Path
 /// A password cannot be revoked and may open more than this registry, so a token is stored in its place.
 pub(super) async fn replace_password(address: &str, login: &mut Login) -> anyhow::Result<()> {
     let api = Api::with(address, login.clone())?;
-    let session: Session = api.read("/api/v1/session").await?.typed;
+    let session = api.ask(calls::SESSION).await?.typed;
     // An access token may be given as a password, and an open core checks none.
     let is_of_person = session.principal.starts_with("ldap/") || session.principal.starts_with("user/");
     if is_of_person && session.access_token.is_none() {
-        let begun: Session = api.call(api.request(Method::POST, "/api/v1/login")).await?.typed;
+        let begun = api.ask(calls::LOG_IN).await?.typed;
         login.token = Some(begun.token.context("the core has begun no session")?);
         login.is_session = true;
     }
@@ -124,7 +123,7 @@ async fn end_session(address: &str, login: Login) -> anyhow::Result<()> {
     let has_ended = |error: &anyhow::Error| {
         error.downcast_ref::<Failure>().is_some_and(|failure| failure.class == Class::Refused)
     };
-    match api.send(api.request(Method::DELETE, "/api/v1/session")).await {
+    match api.send(api.request_of(calls::END_SESSION)).await {
         Err(error) if !has_ended(&error) => {
             Err(error.context("the session is forgotten here, but the core has not ended it"))
         }
@@ -133,7 +132,7 @@ async fn end_session(address: &str, login: Login) -> anyhow::Result<()> {
 }
 
 pub(super) async fn who_am_i(api: &Api, output: Output) -> anyhow::Result<()> {
-    api.read("/api/v1/session").await?.print(output, |session: &Session| {
+    api.ask(calls::SESSION).await?.print(output, |session: &Session| {
         let token = session.access_token.as_ref();
         let admin = [(session.may_administer, "administer"), (session.may_observe, "observe")];
         let facts = [

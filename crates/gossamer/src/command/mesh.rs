@@ -1,10 +1,9 @@
 //! `gossamer mesh`: the mesh as a core sees it.
 
 use gossamer_server::api::{
-    AgentState, AgentStates, Agents, CoreRoutes, Driver, Evicted, Member, Members, Plugins, Route,
-    RoutedVersion, Routes,
+    AgentState, AgentStates, Agents, CoreRoutes, Driver, Member, Members, Plugins, Route, RoutedVersion,
+    Routes, calls,
 };
-use reqwest::Method;
 
 use super::answer::{cell, short};
 use super::conflicts;
@@ -17,14 +16,13 @@ use crate::print;
 pub(super) async fn run(command: Mesh, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
         Mesh::Evict { node } => {
-            let request = api.request(Method::POST, &format!("/api/v1/members/{node}/evict"));
-            api.call::<Evicted>(request).await?.print(output, |_| println!("evicted {node}"))
+            api.ask(calls::EVICT.of(&node)).await?.print(output, |_| println!("evicted {node}"))
         }
-        Mesh::Members => api.read("/api/v1/members").await?.print(output, members),
-        Mesh::Plugins => api.read("/api/v1/plugins").await?.print(output, plugins),
-        Mesh::Routes => api.read("/api/v1/routes").await?.print(output, routes),
-        Mesh::Processes => api.read("/api/v1/processes").await?.print(output, processes),
-        Mesh::Agents => api.read("/api/v1/agents").await?.print(output, agents),
+        Mesh::Members => api.ask(calls::MEMBERS).await?.print(output, members),
+        Mesh::Plugins => api.ask(calls::PLUGINS).await?.print(output, plugins),
+        Mesh::Routes => api.ask(calls::ROUTES).await?.print(output, routes),
+        Mesh::Processes => api.ask(calls::PROCESSES).await?.print(output, processes),
+        Mesh::Agents => api.ask(calls::AGENTS).await?.print(output, agents),
     }
 }
 

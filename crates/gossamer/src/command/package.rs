@@ -41,7 +41,12 @@ pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::
     | Package::Purge { repository, .. }) = &command;
     let resolved = names::resolve(api, repository).await?;
     if let Package::Delete { package, forget, forever, yes, .. } = command {
-        let deletion = Deletion { content: Content { api, repository: resolved }, package, forget, forever };
+        let deletion = Deletion {
+            content: Content { api, repository: resolved, with_members: false },
+            package,
+            forget,
+            forever,
+        };
         let (answer, sentence) = deletion.run(yes).await?;
         return repo::show(&answer, &sentence, output);
     }

@@ -3,9 +3,7 @@
 mod show;
 mod test;
 
-use gossamer_oci::escape;
-use gossamer_server::api::{DiffQuery, Guard, Planned, PolicyCommand};
-use reqwest::Method;
+use gossamer_server::api::{DiffQuery, Guard, PolicyCommand, calls};
 
 use crate::api::Api;
 use crate::cli::{Output, Policy, PolicyCanary, PolicyDiff, PolicyVersion};
@@ -13,19 +11,21 @@ use crate::cli::{Output, Policy, PolicyCanary, PolicyDiff, PolicyVersion};
 pub(super) use test::{check_router, read as read_suite, run as test};
 
 pub(super) async fn run(command: Policy, api: &Api, output: Output) -> anyhow::Result<()> {
-    let path = |plugin: &str| format!("/api/v1/policies/{}", encoded(plugin));
     let (plugin, command) = match command {
         Policy::List => {
-            return api.read("/api/v1/policies").await?.print(output, |all| print!("{}", show::list(all)));
+            return api.ask(calls::POLICIES).await?.print(output, |all| print!("{}", show::list(all)));
         }
         Policy::Show { plugin } => {
-            return api.read(&path(&plugin)).await?.print(output, |one| print!("{}", show::plugin(one)));
+            return api
+                .ask(calls::POLICY.of(&plugin))
+                .await?
+                .print(output, |one| print!("{}", show::plugin(one)));
         }
         Policy::Diff(PolicyDiff { plugin, to, from }) => {
             let mut pair = DiffQuery::default();
             (pair.from, pair.to) = (from, to);
-            let request = api.request(Method::GET, &format!("{}/diff", path(&plugin))).query(&pair);
-            return api.call(request).await?.print(output, |diff| print!("{}", show::diff(diff)));
+            let answer = api.ask_with(calls::DIFF_POLICY.of(&plugin), &pair).await?;
+            return answer.print(output, |diff| print!("{}", show::diff(diff)));
         }
         Policy::Shadow(PolicyVersion { plugin, version, .. }) => {
             (plugin, version.map_or(PolicyCommand::Unshadow, |version| PolicyCommand::Shadow { version }))
@@ -38,7 +38,7 @@ pub(super) async fn run(command: Policy, api: &Api, output: Output) -> anyhow::R
         Policy::Rollback { plugin, reason } => (plugin, PolicyCommand::Rollback { reason }),
         Policy::Test(_) => anyhow::bail!("tests run without a core"),
     };
-    let answer = api.call::<Planned>(api.request(Method::POST, &path(&plugin)).json(&command)).await?;
+    let answer = api.ask_with(calls::CHANGE_POLICY.of(&plugin), &command).await?;
     answer.print(output, |planned| {
         print!("{}", show::plan(&planned.plan));
         planned.warning.iter().for_each(|warning| eprintln!("warning: {warning}"));
@@ -54,8 +54,4 @@ fn canary(options: PolicyCanary) -> PolicyCommand {
     guard.counts_anonymous = options.count_anonymous.then_some(true);
     guard.promote_after_ms = options.promote_after_seconds.map(|seconds| seconds.saturating_mul(1000));
     PolicyCommand::Canary { version: options.version, percent: options.percent, guard }
-}
-
-pub(super) fn encoded(text: &str) -> String {
-    escape::component(text).to_string()
 }

@@ -1,6 +1,6 @@
 //! `gossamer rule`: the access rules of the catalog, for what teams cannot say.
 
-use reqwest::Method;
+use gossamer_server::api::calls;
 use serde_json::{Value, json};
 
 use super::answer::{items, text};
@@ -12,7 +12,7 @@ use crate::{names, print};
 pub(super) async fn run(command: Rule, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
         Rule::List => {
-            let answer = api.call(api.request(Method::GET, "/api/v1/rules")).await?;
+            let answer = api.ask(calls::RULES.untyped()).await?;
             answer.print(output, |all: &Value| show(items(all, "rules")))
         }
         Rule::Set { name, principals, repositories, rights } => {
@@ -30,7 +30,7 @@ pub(super) async fn run(command: Rule, api: &Api, output: Output) -> anyhow::Res
 
 /// The catalog's rules for this principal.
 pub(super) async fn naming(api: &Api, principal: &str) -> anyhow::Result<Vec<Value>> {
-    let all: Value = api.call(api.request(Method::GET, "/api/v1/rules")).await?.typed;
+    let all = api.ask(calls::RULES.untyped()).await?.typed;
     let is_meant = |rule: &&Value| {
         text(rule, "source") == "catalog" && items(rule, "principals").any(|it| it == principal)
     };

@@ -1,7 +1,6 @@
 //! `gossamer search`: finds repositories, packages, files, tags and digests.
 
-use gossamer_server::api::{SearchMatch, SearchQuery, SearchResults};
-use reqwest::Method;
+use gossamer_server::api::{SearchMatch, SearchQuery, SearchResults, calls};
 
 use super::answer::{cell, short};
 use crate::api::Api;
@@ -14,7 +13,7 @@ pub(super) async fn run(options: Search, api: &Api, output: Output) -> anyhow::R
     query.words = options.words.join(" ");
     query.kind = options.kind;
     query.limit = options.limit;
-    let answer = api.call(api.request(Method::GET, "/api/v1/search").query(&query)).await?;
+    let answer = api.ask_with(calls::SEARCH, &query).await?;
     let SearchResults { matches, cut, is_incomplete, .. } = answer.typed;
     match output {
         Output::Json => {

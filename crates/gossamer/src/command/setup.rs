@@ -17,8 +17,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, bail, ensure};
 use gossamer_disk::Locked;
 use gossamer_oci::RepositoryName;
-use gossamer_server::api::ContentRepository;
-use reqwest::{Method, RequestBuilder, Url};
+use gossamer_server::api::{ContentRepository, ContentRepositoryQuery, calls};
+use reqwest::{RequestBuilder, Url};
 use serde_json::{Value, json};
 
 use self::files::Files;
@@ -96,7 +96,7 @@ pub(super) async fn run(options: Setup, api: &Api, output: Output) -> anyhow::Re
 
 /// Needs the right to pull.
 fn describing(api: &Api, repository: &Managed<'_>) -> RequestBuilder {
-    api.request(Method::GET, "/api/v1/content/repository").query(&[("repository", &repository.name)])
+    api.request_with(calls::CONTENT_REPOSITORY, &ContentRepositoryQuery::of(&repository.name))
 }
 
 fn check(options: &Setup, repository: &Managed<'_>) -> anyhow::Result<()> {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_guards::Scope;
-use reqwest::Method;
+use gossamer_server::api::calls;
 use serde_json::{Value, json};
 
 use super::access_token;
@@ -108,7 +108,7 @@ async fn set(
 
 /// What the core gives a new team.
 async fn default_patterns(api: &Api, team: &str) -> anyhow::Result<Vec<String>> {
-    let session = api.read::<gossamer_server::api::Session>("/api/v1/session").await?.typed;
+    let session = api.ask(calls::SESSION).await?.typed;
     // A core says it only to administrators.
     if session.team_patterns.is_empty() {
         return Ok(vec![format!("{team}/**"), format!("artifacts/*/{team}/**")]);
@@ -271,7 +271,7 @@ fn show(team: &Value) {
 }
 
 async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
-    api.call(api.request(Method::GET, "/api/v1/teams")).await?.print(output, |all: &Value| {
+    api.ask(calls::TEAMS.untyped()).await?.print(output, |all: &Value| {
         let row = |team| {
             [text(team, "name"), repositories(team), quota(team), pairs(team, "members").count().to_string()]
         };

@@ -2,8 +2,7 @@
 
 use anyhow::Context;
 use gossamer_identity::TokenId;
-use gossamer_server::api::{self, CreatedToken, NewToken, Revoked, Tokens, Uses};
-use reqwest::Method;
+use gossamer_server::api::{self, CreatedToken, NewToken, Tokens, Uses, calls};
 
 use super::answer::{cell, date};
 use crate::api::{Answer, Api};
@@ -35,7 +34,7 @@ async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
             one.grants.join(","),
         ]
     };
-    api.read("/api/v1/tokens").await?.print(output, |Tokens { tokens, unheard, .. }| {
+    api.ask(calls::TOKENS).await?.print(output, |Tokens { tokens, unheard, .. }| {
         print::table(
             ["ID", "ROLE", "USED", "OF", "EXPIRES", "GRANTS"],
             &tokens.iter().map(row).collect::<Vec<_>>(),
@@ -72,9 +71,7 @@ fn ending(api::Token { id, role, ends, ended, .. }: &api::Token) -> Option<Strin
 async fn revoke(id: &str, api: &Api, output: Output) -> anyhow::Result<()> {
     // Not repeated in the error: it may be the token itself.
     let id: TokenId = id.parse().ok().context("this is not the id of a token: see `gossamer token list`")?;
-    api.call::<Revoked>(api.request(Method::DELETE, &format!("/api/v1/tokens/{id}")))
-        .await?
-        .print(output, |_| println!("revoked {id}"))
+    api.ask(calls::REVOKE_TOKEN.of(&id.to_string())).await?.print(output, |_| println!("revoked {id}"))
 }
 
 /// Asks the core for a token that lets one instance of `plugin`, or else an additional core, join within
@@ -92,5 +89,5 @@ pub(crate) async fn create(
 }
 
 pub(super) async fn ask(api: &Api, wanted: &NewToken) -> anyhow::Result<Answer<CreatedToken>> {
-    api.call(api.request(Method::POST, "/api/v1/tokens").json(wanted)).await
+    api.ask_with(calls::CREATE_TOKEN, wanted).await
 }

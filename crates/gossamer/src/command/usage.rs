@@ -1,7 +1,6 @@
 //! `gossamer usage` and `activity`: what teams store, and who did what.
 
-use gossamer_server::api::{self, ActivityEntry, ActivityQuery, Usage, UsageQuery};
-use reqwest::Method;
+use gossamer_server::api::{self, ActivityEntry, ActivityQuery, Usage, UsageQuery, calls};
 use serde_json::{Value, json};
 
 use super::answer::{cell, date, items, short, text};
@@ -13,7 +12,7 @@ use crate::{names, print, size};
 pub(super) async fn usage(team: Option<String>, api: &Api, output: Output) -> anyhow::Result<()> {
     let mut query = UsageQuery::default();
     query.team = team;
-    let answer = api.call(api.request(Method::GET, "/api/v1/usage").query(&query)).await?;
+    let answer = api.ask_with(calls::USAGE, &query).await?;
     answer.print(output, |Usage { teams, repositories, free_bytes, .. }| {
         let of_team = |api::TeamUsage { name, bytes, quota_bytes, downloads, .. }: &_| {
             [
@@ -85,10 +84,10 @@ async fn queries(
             .iter()
             .map(|name| of(None, Some(name.trim_end_matches("/**").to_owned())))
             .collect());
-    } else if team.is_some() || api.read::<api::Session>("/api/v1/session").await?.typed.may_observe {
+    } else if team.is_some() || api.ask(calls::SESSION).await?.typed.may_observe {
         return Ok(vec![of(team, None)]);
     }
-    let own = api.call::<Value>(api.request(Method::GET, "/api/v1/teams")).await?.json;
+    let own = api.ask(calls::TEAMS.untyped()).await?.json;
     Ok(items(&own, "teams").map(|team| of(Some(text(team, "name")), None)).collect())
 }
 
@@ -96,8 +95,7 @@ async fn read(api: &Api, mut query: ActivityQuery, limit: usize) -> anyhow::Resu
     let mut entries = Vec::new();
     loop {
         query.limit = Some(limit.saturating_sub(entries.len()));
-        let request = api.request(Method::GET, "/api/v1/activity").query(&query);
-        let page: api::Activity = api.call(request).await?.typed;
+        let page = api.ask_with(calls::ACTIVITY, &query).await?.typed;
         if page.is_behind {
             eprintln!("gossamer: the core has not recorded the latest changes of content yet");
         }

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
-use gossamer_oci::escape;
-use gossamer_server::api::WebhookStatus;
-use reqwest::{Method, StatusCode, Url};
+use gossamer_server::api::{WebhookStatus, calls};
+use reqwest::{StatusCode, Url};
 use serde_json::{Value, json};
 
 use super::answer::{items, text};
@@ -18,7 +17,7 @@ use crate::{names, print};
 pub(super) async fn run(command: Webhook, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
         Webhook::List => {
-            let answer = api.call(api.request(Method::GET, "/api/v1/webhooks")).await?;
+            let answer = api.ask(calls::WEBHOOKS.untyped()).await?;
             answer.print(output, |all: &Value| list(items(all, "webhooks")))
         }
         Webhook::Show { name } => show(api, &name, output).await,
@@ -127,8 +126,7 @@ fn origin(url: &Value) -> Option<String> {
 }
 
 async fn status(api: &Api, name: &str) -> anyhow::Result<Answer<WebhookStatus>> {
-    let path = format!("/api/v1/webhook-status/{}", escape::component(name));
-    api.call(api.request(Method::GET, &path)).await
+    api.ask(calls::WEBHOOK_STATUS.of(name)).await
 }
 
 async fn show(api: &Api, name: &str, output: Output) -> anyhow::Result<()> {

@@ -1,10 +1,8 @@
 //! The checks. Each reports what it found in one line.
 
 use anyhow::{Context as _, bail, ensure};
-use gossamer_oci::escape;
-use gossamer_server::api;
+use gossamer_server::api::{self, calls};
 use reqwest::{Method, StatusCode};
-use serde_json::json;
 
 use super::rig::{Artifact, Rig};
 use super::{Verdict, subscription};
@@ -24,9 +22,11 @@ pub(super) async fn policy(rig: &Rig) -> anyhow::Result<Verdict> {
     let (mut slowest, mut asked) = (0, 0);
     for method in METHODS {
         for end in ODD.iter().chain(&["/docs/", "/docs/file/a.txt", "/api/v1/doc/", "/docs/a/b/c/d/e/f"]) {
-            let target = format!("/artifacts/{}{end}", rig.plugin);
-            let path = format!("/api/v1/explain?method={method}&url={}", escape::component(&target));
-            let Ok(decision) = rig.api.read::<api::Explanation>(&path).await.map(|answer| answer.typed)
+            let mut query = api::ExplainQuery::default();
+            query.method = Some(method.to_string());
+            query.url = format!("/artifacts/{}{end}", rig.plugin);
+            let target = &query.url;
+            let Ok(decision) = rig.api.ask_with(calls::EXPLAIN, &query).await.map(|answer| answer.typed)
             else {
                 continue;
             }; // not a valid URL
@@ -91,11 +91,11 @@ pub(super) async fn redelivery(rig: &Rig) -> anyhow::Result<Verdict> {
         return Ok(no_events());
     }
     delivered(rig, event).await?;
-    let wanted = json!({ "subscriber": rig.plugin, "after": event - 1, "through": event });
-    rig.api.send(rig.api.request(Method::POST, "/api/v1/events/replay").json(&wanted)).await?;
-    let lanes = format!("/api/v1/events/lanes?subscriber={}", rig.plugin);
+    let mut wanted = api::ReplayEvents::default();
+    (wanted.subscriber, wanted.after, wanted.through) = (rig.plugin.clone(), Some(event - 1), Some(event));
+    rig.api.ask_with(calls::REPLAY_EVENTS, &wanted).await?;
     rig.until("a redelivered event to be acknowledged", async || {
-        let lanes = rig.api.read::<api::Lanes>(&lanes).await?.typed;
+        let lanes = rig.lanes().await?;
         let due = lanes.subscribers.first().map(|own| own.due);
         Ok(due.filter(|due| *due == 0))
     })

@@ -8,7 +8,7 @@ use gossamer_identity::Identity;
 use gossamer_oci::Digest;
 use gossamer_oci::media_type::IMAGE_MANIFEST;
 use gossamer_server::Server;
-use gossamer_server::api;
+use gossamer_server::api::{self, calls};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 use tempfile::TempDir;
@@ -153,7 +153,7 @@ impl Rig {
 
     /// The plugin as reported by the core's API; empty while the core does not know it.
     pub(super) async fn described(&self) -> anyhow::Result<api::Plugin> {
-        let plugins = self.api.read::<api::Plugins>("/api/v1/plugins").await?.typed.plugins;
+        let plugins = self.api.ask(calls::PLUGINS).await?.typed.plugins;
         Ok(plugins.into_iter().find(|plugin| plugin.name == self.plugin).unwrap_or_default())
     }
 
@@ -221,9 +221,16 @@ impl Rig {
         sequence.context("the core did not report the event of the push")
     }
 
+    /// How far the plugin has come with its events.
+    pub(super) async fn lanes(&self) -> anyhow::Result<api::Lanes> {
+        let mut query = api::LanesQuery::default();
+        query.subscriber = Some(self.plugin.clone());
+        Ok(self.api.ask_with(calls::LANES, &query).await?.typed)
+    }
+
     /// The state of an event's delivery to the plugin; none if the plugin does not receive it.
     pub(super) async fn delivery(&self, sequence: u64) -> anyhow::Result<Option<String>> {
-        let event = self.api.read::<api::EventDetails>(&format!("/api/v1/events/{sequence}")).await?.typed;
+        let event = self.api.ask(calls::EVENT.of(sequence)).await?.typed;
         Ok(event.subscribers.into_iter().find(|one| one.subscriber == self.plugin).map(|own| own.state))
     }
 

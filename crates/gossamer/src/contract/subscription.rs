@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_events::subscription::Subscription;
-use gossamer_server::api;
+use gossamer_server::api::{self, calls};
 
 use super::rig::{Artifact, Rig};
 use super::{Verdict, checks};
@@ -15,8 +15,7 @@ const ANY_MEDIA_TYPE: &str = "application/vnd.gossamer.contract.v1";
 
 /// An artifact whose events the plugin subscribes to; none if it has no subscription.
 pub(super) async fn artifact(rig: &Rig) -> anyhow::Result<Option<Artifact>> {
-    let path = format!("/api/v1/policies/{}", rig.plugin);
-    let details = rig.api.read::<api::PolicyDetails>(&path).await?.typed;
+    let details = rig.api.ask(calls::POLICY.of(&rig.plugin)).await?.typed;
     // The mesh of a test has one version of the plugin.
     let source = details.sources.first().context("the core does not show the plugin's policy")?;
     let subscription = Subscription::of_data(&source.data).map_err(anyhow::Error::msg)?;
@@ -32,8 +31,9 @@ pub(super) async fn check(rig: &Rig, artifact: anyhow::Result<Artifact>) -> anyh
     checks::delivered(rig, event).await?;
     until_inbox_is_empty(rig).await?;
 
-    let path = format!("/api/v1/events/dead?subscriber={}&sequence={event}", rig.plugin);
-    let letters = rig.api.read::<api::Letters>(&path).await?.typed.letters;
+    let mut query = api::LettersQuery::default();
+    (query.subscriber, query.sequence) = (Some(rig.plugin.clone()), Some(event));
+    let letters = rig.api.ask_with(calls::DEAD_LETTERS, &query).await?.typed.letters;
     // The artifact's content is not what its media type promises, so a handler may rightly reject it.
     Ok(Verdict::Passed(match letters.first() {
         Some(letter) => format!("it got the event of {push}, and rejected it: {}", letter.reason),
@@ -43,9 +43,8 @@ pub(super) async fn check(rig: &Rig, artifact: anyhow::Result<Artifact>) -> anyh
 
 /// An event is acknowledged before its handler runs, so only the inbox knows how that went.
 async fn until_inbox_is_empty(rig: &Rig) -> anyhow::Result<()> {
-    let path = format!("/api/v1/events/lanes?subscriber={}", rig.plugin);
     rig.until("the handler to finish a subscribed event", async || {
-        let lanes = rig.api.read::<api::Lanes>(&path).await?.typed;
+        let lanes = rig.lanes().await?;
         let Some(inbox) = lanes.subscribers.first().and_then(|own| own.inboxes.first()) else {
             return Ok(None);
         };

@@ -5,8 +5,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use gossamer_disk::Readers;
-use gossamer_server::api::{AgentStates, CreatedToken, NewToken};
-use reqwest::Method;
+use gossamer_server::api::{NewToken, calls};
 
 use crate::api::Api;
 use crate::instance::Instance;
@@ -35,8 +34,7 @@ pub(super) async fn prepare(
     let mut wanted = NewToken::default();
     wanted.agent = Some(vec!["*".to_owned()]);
     wanted.ttl_seconds = Some(super::TOKEN_TTL_SECONDS);
-    let created: CreatedToken =
-        api.call(api.request(Method::POST, "/api/v1/tokens").json(&wanted)).await?.typed;
+    let created = api.ask_with(calls::CREATE_TOKEN, &wanted).await?.typed;
     let config = directory.join("agent.toml");
     let written = std::fs::create_dir_all(directory)
         .and_then(|()| {
@@ -55,6 +53,6 @@ pub(super) async fn prepare(
 }
 
 pub(super) async fn has_joined(api: &Api) -> anyhow::Result<bool> {
-    let agents = api.read::<AgentStates>("/api/v1/agents").await?.typed.agents;
+    let agents = api.ask(calls::AGENTS).await?.typed.agents;
     Ok(agents.iter().any(|agent| !agent.granted_plugins.is_empty()))
 }

@@ -5,8 +5,8 @@ use std::fmt;
 use anyhow::Context as _;
 use gossamer_oci::RepositoryName;
 use gossamer_policy::Verb;
-use gossamer_server::api::ResolvedName;
-use reqwest::{Method, StatusCode};
+use gossamer_server::api::{ContentRepositoryQuery, ResolvedName, calls};
+use reqwest::StatusCode;
 
 use super::meaning::{format_of, short};
 use crate::api::Api;
@@ -24,8 +24,9 @@ pub(crate) async fn ask(api: &Api, given: &str) -> anyhow::Result<Resolved> {
     given.parse::<RepositoryName>().with_context(|| {
         format!("{given:?} is no repository, such as npm/shop or shop/web; write it without a host and a tag")
     })?;
-    let request = api.request(Method::GET, "/api/v1/content/name").query(&[("repository", given)]);
-    Ok(Resolved { answer: api.call(request).await?.typed })
+    Ok(Resolved {
+        answer: api.ask_with(calls::RESOLVE_NAME, &ContentRepositoryQuery::of(given)).await?.typed,
+    })
 }
 
 /// As [`ask`]. If the core refuses to say, the kind is a guess and declares nothing.

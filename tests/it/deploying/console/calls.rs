@@ -44,6 +44,13 @@ fn read(site: &Site, user: &str, call: &str, filter: &str) -> String {
     ))
 }
 
+/// What `gossamer ls` lists for this user, each name with the member that stores it.
+fn ls(site: &Site, user: &str, words: &str) -> String {
+    let row = r#"(.entries // .repositories)[] | "\(.name):\(.member // .repository)""#;
+    site.sh(&format!("GOSSAMER_TOKEN={user}:a-long-password gossamer ls {words} --output json >listed.json"));
+    site.sh(&format!("jq -r '{row}' listed.json | xargs")).replace("artifacts/npm/", "")
+}
+
 fn push_image(site: &Site, reference: &str) {
     site.write("index.json", r#"{"schemaVersion":2,"manifests":[]}"#);
     let media_type = "Content-Type: application/vnd.oci.image.index.v1+json";
@@ -87,6 +94,12 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
         "pay@1.0.0:artifacts/npm/shop-vendor ui@2.0.0:artifacts/npm/shop"
     );
     assert_eq!(read(&site, "eve", members, packages), "");
+    assert_eq!(ls(&site, "dev", "npm/wide"), "pay:shop-vendor ui:shop");
+    assert_eq!(ls(&site, "dev", "npm/wide ui"), "2.0.0:shop 1.0.0:shop");
+    assert!(ls(&site, "dev", "npm/wide ui@1.0.0").ends_with(".tgz:shop"));
+    assert_eq!(ls(&site, "eve", "npm/wide"), "");
+    let versions = |user, package: &str| read(&site, user, &format!("{members}&package={package}"), ".total");
+    assert_eq!([versions("dev", "other"), versions("dev", "hidden"), versions("eve", "ui")], ["0", "0", "0"]);
     // A member that is reached in two ways counts once.
     let bytes = |call: &str| read(&site, "dev", call, r#".entries[] | select(.name == "ui").bytes"#);
     assert_eq!(bytes(members), bytes("content/entries?repository=artifacts/npm/shop&view=packages"));
@@ -119,6 +132,10 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
         read(&site, "dev", "content/groups?repository=shop/web", ".groups[].name_in_group"),
         "all/web"
     );
+    assert_eq!([ls(&site, "dev", "all"), ls(&site, "dev", "all/web")], ["all/web:shop/web", "1:shop/web"]);
+    site.sh("gossamer rule set eve --principals user/eve --repositories 'all/**' --rights pull");
+    let told = |user| read(&site, user, "content/name?repository=all/web", ".group, .member");
+    assert_eq!([told("dev"), told("eve"), told("olga")], ["all shop/web", "all null", "null null"]);
 
     let found = |words: &str| read(&site, "dev", &format!("search?words={words}"), ".matches[].name");
     assert_eq!(

@@ -193,6 +193,11 @@ impl Kind<'_> {
     fn include_wait_and_go_offline(&self) {
         if self.offers("include", "repo set ~/all --include ~/own") {
             assert_eq!(self.source("all"), "group");
+            if let Some(format) = self.format {
+                assert_eq!(self.names("ls ~/all"), [format.package], "{}", self.name);
+                assert_eq!(self.stored("all"), self.stored("own"), "{}", self.name);
+                assert_eq!(self.json("ls ~/all")["entries"][0]["member"], self.long("own"));
+            }
         }
         if self.offers("immutable", "repo set ~/prod --immutable 1.*") {
             assert_eq!(self.attempt("package delete ~/prod 1.2.0").status.code(), Some(4));

@@ -24,6 +24,10 @@ answers! {
         mirrors: bool,
         /// For images, the settings that they can have without an upstream.
         settings_without_upstream: Vec<String>,
+        /// The group of images that has this name, or that the name is below, if the caller may pull there.
+        group: Option<String>,
+        /// With `group`, the stored repository that answers for the name, if the caller may pull it too.
+        member: Option<String>,
     }
 
     struct ContentRepositories {
@@ -191,9 +195,16 @@ requests! {
         #[doc(hidden)]
         #[serde(skip_serializing_if = "Option::is_none")]
         file: Option<String>,
-        /// With `packages` alone: also lists those of the group's members that the caller may pull.
+        /// With `packages` or `files`: also lists those of the group's members that the caller may pull.
         #[doc(hidden)]
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         members: bool,
+    }
+}
+
+impl ContentRepositoryQuery {
+    #[doc(hidden)]
+    pub fn of(repository: &str) -> Self {
+        Self { repository: repository.to_owned() }
     }
 }

@@ -4525,6 +4525,11 @@ export interface components {
              */
             delete_file: string | null;
             /**
+             * @description The group of images that has this name, or that the name is below, if the caller may pull there.
+             * @default null
+             */
+            group: string | null;
+            /**
              * @description Whether images of that name have settings, from before there was such a plugin.
              * @default false
              */
@@ -4534,6 +4539,11 @@ export interface components {
              * @default false
              */
             is_also_image: boolean;
+            /**
+             * @description With `group`, the stored repository that answers for the name, if the caller may pull it too.
+             * @default null
+             */
+            member: string | null;
             /**
              * @description Whether a repository of this kind copies all that its upstream has.
              * @default false

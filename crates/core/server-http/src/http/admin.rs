@@ -48,12 +48,14 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{any, delete, get, post};
+use axum::routing::any;
 use axum::{Json, Router};
 use gossamer_cluster::{Cluster, ExaminerSlot};
 use gossamer_oci::refusal::Code;
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
+use gossamer_server_api::api::calls;
 use gossamer_server_api::{Fields, api};
+use gossamer_server_browse::search::Search;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_issuer::issuer::Issuer;
 use gossamer_server_routing::agents::Agents;
@@ -62,10 +64,9 @@ use http::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
 
 pub(super) use self::doctor::causes;
-use super::handler::boxed;
+use super::handler::{Serve as _, boxed};
 use super::problem::Problem;
 use super::v2::{Settings, V2};
-use crate::search::Search;
 
 /// What the admin API reads and changes.
 pub struct Admin {
@@ -83,58 +84,60 @@ pub struct Admin {
 /// Serves `/api/v1`. Everything before the layer requires `administer`, or `observe` to read.
 pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
     Router::new()
-        .route("/api/v1/members", get(boxed(&admin, members::list)))
-        .route("/api/v1/traffic", get(boxed(&admin, traffic::show)))
-        .route("/api/v1/plugins", get(boxed(&admin, plugins::list)))
-        .route("/api/v1/processes", get(boxed(&admin, processes::list)))
-        .route("/api/v1/routes", get(boxed(&admin, routes::list)))
-        .route("/api/v1/doctor", get(boxed(&admin, doctor::examine)))
-        .route("/api/v1/explain", get(boxed(&admin, explain::explain)))
-        .route("/api/v1/decisions", get(boxed(&admin, explain::recent)))
-        .route("/api/v1/decisions/{id}", get(boxed(&admin, explain::decision)))
-        .route("/api/v1/members/{node}/evict", post(boxed(&admin, ca::evict)))
-        .route("/api/v1/ca", get(boxed(&admin, ca::show)))
-        .route("/api/v1/ca/rotate", post(boxed(&admin, ca::rotate)))
-        .route("/api/v1/tokens", post(boxed(&admin, tokens::create)).get(boxed(&admin, tokens::list)))
-        .route("/api/v1/tokens/{id}", delete(boxed(&admin, tokens::revoke)))
+        .serve(calls::MEMBERS, &admin, members::list)
+        .serve(calls::TRAFFIC, &admin, traffic::show)
+        .serve(calls::PLUGINS, &admin, plugins::list)
+        .serve(calls::PROCESSES, &admin, processes::list)
+        .serve(calls::ROUTES, &admin, routes::list)
+        .serve(calls::DOCTOR, &admin, doctor::examine)
+        .serve(calls::EXPLAIN, &admin, explain::explain)
+        .serve(calls::DECISIONS, &admin, explain::recent)
+        .serve(calls::DECISION.untyped(), &admin, explain::decision)
+        .serve(calls::EVICT, &admin, ca::evict)
+        .serve(calls::AUTHORITY, &admin, ca::show)
+        .serve(calls::ROTATE_AUTHORITY, &admin, ca::rotate)
+        .serve(calls::CREATE_TOKEN, &admin, tokens::create)
+        .serve(calls::TOKENS, &admin, tokens::list)
+        .serve(calls::REVOKE_TOKEN, &admin, tokens::revoke)
         .merge(policies::router(&admin))
         .merge(events::router(&admin))
         .merge(repositories::router(&admin))
         .merge(gc::router(&admin))
         .merge(scrub::router(&admin))
         .layer(from_fn_with_state(Arc::clone(&admin), administer))
-        .route("/api/v1/version", get(boxed(&admin, version)))
-        .route("/api/v1/openapi.json", get(boxed(&admin, openapi)))
-        .route("/api/v1/session", get(boxed(&admin, session::show)).post(boxed(&admin, session::begin)))
-        .route("/api/v1/session", delete(boxed(&admin, session::end)))
-        .route("/api/v1/sso/begin", post(boxed(&admin, sso::begin)))
-        .route("/api/v1/sso/callback", get(boxed(&admin, sso::callback)))
-        .route("/api/v1/sso/finish", post(boxed(&admin, sso::finish)))
-        .route("/api/v1/login", post(boxed(&admin, session::begin_lasting)))
-        .route("/api/v1/access-tokens/{id}/resume", post(boxed(&admin, access_tokens::resume)))
-        .route("/api/v1/access-tokens", get(boxed(&admin, access_tokens::list)))
-        .route("/api/v1/access-tokens", post(boxed(&admin, access_tokens::create)))
-        .route("/api/v1/access-tokens/{id}", delete(boxed(&admin, access_tokens::revoke)))
-        .route("/api/v1/browse", get(boxed(&admin, browse::repositories)))
-        .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
-        .route("/api/v1/released/{*name}", get(boxed(&admin, browse::released)))
-        .route("/api/v1/certificate", get(boxed(&admin, certificate::show)))
-        .route("/api/v1/content/formats", get(boxed(&admin, content::formats)))
-        .route("/api/v1/content/name", get(boxed(&admin, content::name)))
-        .route("/api/v1/content/repositories", get(boxed(&admin, content::repositories)))
-        .route("/api/v1/content/repository", get(boxed(&admin, content::repository)))
-        .route("/api/v1/content/artifact", get(boxed(&admin, artifact::show)))
-        .route("/api/v1/content/blob", get(boxed(&admin, artifact::blob)))
-        .route("/api/v1/content/entries", get(boxed(&admin, content::entries)))
-        .route("/api/v1/content/groups", get(boxed(&admin, content::groups)))
-        .route("/api/v1/content/links", post(boxed(&admin, download::link)))
-        .route("/api/v1/content/download", get(boxed(&admin, download::download)))
-        .route("/api/v1/clean-up", post(boxed(&admin, clean_up::run)))
-        .route("/api/v1/deletions", get(boxed(&admin, deletions::list)))
-        .route("/api/v1/deletions/undo", post(boxed(&admin, deletions::undo)))
-        .route("/api/v1/deletions/drop", post(boxed(&admin, deletions::drop_for_good)))
-        .route("/api/v1/last-sync", get(boxed(&admin, last_sync::show)))
-        .route("/api/v1/search", get(boxed(search, search::answer)))
+        .serve(calls::VERSION, &admin, version)
+        .serve(calls::OPENAPI, &admin, openapi)
+        .serve(calls::SESSION, &admin, session::show)
+        .serve(calls::BEGIN_SESSION, &admin, session::begin)
+        .serve(calls::END_SESSION, &admin, session::end)
+        .serve(calls::BEGIN_SIGN_IN, &admin, sso::begin)
+        .serve(calls::SIGN_IN_CALLBACK, &admin, sso::callback)
+        .serve(calls::FINISH_SIGN_IN, &admin, sso::finish)
+        .serve(calls::LOG_IN, &admin, session::begin_lasting)
+        .serve(calls::RESUME_ACCESS_TOKEN, &admin, access_tokens::resume)
+        .serve(calls::ACCESS_TOKENS, &admin, access_tokens::list)
+        .serve(calls::CREATE_ACCESS_TOKEN, &admin, access_tokens::create)
+        .serve(calls::REVOKE_ACCESS_TOKEN, &admin, access_tokens::revoke)
+        .serve(calls::BROWSE, &admin, browse::repositories)
+        .serve(calls::BROWSE_TAGS, &admin, browse::artifacts)
+        .serve(calls::RELEASED_NAMES, &admin, browse::released)
+        .serve(calls::CERTIFICATE, &admin, certificate::show)
+        .serve(calls::FORMATS, &admin, content::formats)
+        .serve(calls::RESOLVE_NAME, &admin, content::name)
+        .serve(calls::CONTENT_REPOSITORIES, &admin, content::repositories)
+        .serve(calls::CONTENT_REPOSITORY, &admin, content::repository)
+        .serve(calls::ARTIFACT, &admin, artifact::show)
+        .serve(calls::ARTIFACT_BLOB, &admin, artifact::blob)
+        .serve(calls::CONTENT_ENTRIES, &admin, content::entries)
+        .serve(calls::CONTENT_GROUPS, &admin, content::groups)
+        .serve(calls::CREATE_DOWNLOAD_LINK, &admin, download::link)
+        .serve(calls::DOWNLOAD, &admin, download::download)
+        .serve(calls::CLEAN_UP, &admin, clean_up::run)
+        .serve(calls::DELETIONS, &admin, deletions::list)
+        .serve(calls::UNDO_DELETIONS, &admin, deletions::undo)
+        .serve(calls::DROP_DELETIONS, &admin, deletions::drop_for_good)
+        .serve(calls::LAST_SYNC, &admin, last_sync::show)
+        .serve(calls::SEARCH, search, search::answer)
         .route("/api/{*rest}", any(boxed(&admin, unknown)))
         .with_state(())
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use gossamer_server::api::{AccessToken, ExchangeToken};
-use reqwest::{Method, Url};
+use gossamer_server::api::{AccessToken, ExchangeToken, calls};
+use reqwest::Url;
 use serde::Deserialize;
 
 use crate::api::Api;
@@ -33,7 +33,7 @@ pub(super) async fn run(options: AccessTokenExchange, api: &Api, output: Output)
         None => of_github_actions(&audience.map_or_else(|| host(api), Ok)?).await?,
     };
     // An earlier token that has expired would be refused before the call is read.
-    let answer = api.call(api.unauthenticated(Method::POST, "/api/v1/exchange").json(&call)).await?;
+    let answer = api.ask_unauthenticated(calls::EXCHANGE_TOKEN, &call).await?;
     answer.print(output, |AccessToken { owner, expires, token, .. }| {
         eprintln!("This token of {owner} is valid until {}.", date(*expires));
         println!("{}", token.as_deref().unwrap_or_default());

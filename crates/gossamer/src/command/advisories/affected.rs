@@ -1,8 +1,7 @@
 //! `gossamer advisories affected`, which is also how `block` and `waiver` show what they have done.
 
 use gossamer_guards::{Guard, IMAGE, Scope, Status};
-use gossamer_server::api::{Affected, AffectedQuery, AffectedVersion};
-use reqwest::Method;
+use gossamer_server::api::{Affected, AffectedQuery, AffectedVersion, calls};
 use serde_json::{Value, json};
 
 use crate::api::{Answer, Api};
@@ -92,7 +91,7 @@ async fn query_in(api: &Api, scope: Scope<'_>) -> AffectedQuery {
 }
 
 async fn ask(api: &Api, query: &AffectedQuery) -> anyhow::Result<Answer<Affected>> {
-    api.call(api.request(Method::GET, "/api/v1/affected").query(query)).await
+    api.ask_with(calls::AFFECTED, query).await
 }
 
 fn table(versions: &[AffectedVersion]) {

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use anyhow::Context as _;
+use gossamer_oci::Digest;
 use gossamer_server::Settings;
-use gossamer_server::api::{LostBlob, LostBlobs};
+use gossamer_server::api::{LostBlob, LostQuery, calls};
 use gossamer_server::backup::{Progress, ProgressCallback, Target};
 use reqwest::header::CONTENT_LENGTH;
 use reqwest::{Body, Method};
@@ -92,8 +93,9 @@ fn open(place: &Path, options_file: Option<&Path>) -> anyhow::Result<Target> {
 async fn all_lost(api: &Api) -> anyhow::Result<Vec<LostBlob>> {
     let mut all = Vec::<LostBlob>::new();
     loop {
-        let query = all.last().map(|last| format!("?after={}", last.digest)).unwrap_or_default();
-        let page = api.read::<LostBlobs>(&format!("/api/v1/scrub/lost{query}")).await?.typed.lost;
+        let mut query = LostQuery::default();
+        query.after = all.last().map(|last| last.digest.clone());
+        let page = api.ask_with(calls::LOST_BLOBS, &query).await?.typed.lost;
         if page.is_empty() {
             return Ok(all);
         }
@@ -149,8 +151,9 @@ async fn repair(api: &Api, backup: Option<&Target>, blob: &LostBlob) -> anyhow::
 
 /// Returns false if the backup lacks the blob.
 async fn copy(api: &Api, backup: &Target, blob: &LostBlob) -> anyhow::Result<bool> {
-    let Some(content) = backup.read_blob(&blob.digest.parse()?, blob.size).await? else { return Ok(false) };
-    let request = api.request(Method::PUT, &path(&blob.digest)).header(CONTENT_LENGTH, blob.size);
+    let digest: Digest = blob.digest.parse()?;
+    let Some(content) = backup.read_blob(&digest, blob.size).await? else { return Ok(false) };
+    let request = api.request_of(calls::STORE_BLOB.of(&digest)).header(CONTENT_LENGTH, blob.size);
     api.send(request.body(Body::wrap_stream(content))).await.context("cannot copy it from the backup")?;
     Ok(true)
 }
@@ -164,12 +167,8 @@ async fn download(api: &Api, path: &str) -> anyhow::Result<()> {
 
 /// Has the core hash the blob.
 async fn is_lost(api: &Api, digest: &str) -> anyhow::Result<bool> {
-    let answer = api.call::<LostBlobs>(api.request(Method::POST, &path(digest))).await?;
+    let answer = api.ask(calls::CHECK_BLOB.of(&digest.parse()?)).await?;
     Ok(!answer.typed.lost.is_empty())
-}
-
-fn path(digest: &str) -> String {
-    format!("/api/v1/scrub/blobs/{digest}")
 }
 
 impl Report {

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
-use gossamer_server::api::{Artifacts, ReleasedNames};
+use gossamer_server::api::{ArtifactsQuery, calls};
 use gossamer_server::backup::{Snapshot, SnapshotEntry, VersionFile};
-use reqwest::Method;
 
-use crate::api::Api;
+use crate::api::{Answer, Api, if_found};
 
 /// The digests of the files of one version, by their tags.
 type Build = BTreeMap<String, String>;
@@ -66,11 +65,10 @@ pub(super) async fn other_builds(
 /// Unlike a pull of their manifests, this list counts as no download, and no guard refuses it.
 async fn present_builds(api: &Api, part: &RepositoryName) -> anyhow::Result<BTreeMap<String, Build>> {
     let mut builds = BTreeMap::<String, Build>::new();
-    let mut after: Option<String> = None;
+    let mut query = ArtifactsQuery::default();
     loop {
-        let request = api.request(Method::GET, &format!("/api/v1/browse/{part}")).query(&[("after", &after)]);
-        let Some(answer) = api.find(request).await? else { return Ok(builds) };
-        let page: Artifacts = answer.json().await?;
+        let answer = api.ask_with(calls::BROWSE_TAGS.of(part.as_str()), &query).await;
+        let Some(Answer { typed: page, .. }) = if_found(answer)? else { return Ok(builds) };
         for artifact in page.artifacts {
             if let Some((release, content)) = artifact.release.zip(artifact.content) {
                 builds.entry(release).or_default().insert(artifact.tag, content);
@@ -79,24 +77,22 @@ async fn present_builds(api: &Api, part: &RepositoryName) -> anyhow::Result<BTre
         if page.next.is_none() {
             return Ok(builds);
         }
-        after = page.next;
+        query.after = page.next;
     }
 }
 
 /// The only content that each of these tags may have, also where the file is gone.
 async fn released_names(api: &Api, part: &RepositoryName) -> anyhow::Result<Build> {
     let mut names = Build::new();
-    let mut after: Option<String> = None;
+    let mut query = ArtifactsQuery::default();
     loop {
-        let request =
-            api.request(Method::GET, &format!("/api/v1/released/{part}")).query(&[("after", &after)]);
-        let Some(answer) = api.find(request).await? else { return Ok(names) };
-        let page: ReleasedNames = answer.json().await?;
+        let answer = api.ask_with(calls::RELEASED_NAMES.of(part.as_str()), &query).await;
+        let Some(Answer { typed: page, .. }) = if_found(answer)? else { return Ok(names) };
         names.extend(page.digests);
         if page.next.is_none() {
             return Ok(names);
         }
-        after = page.next;
+        query.after = page.next;
     }
 }
 

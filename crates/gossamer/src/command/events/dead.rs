@@ -1,7 +1,9 @@
 //! `gossamer events dead`: events that a plugin or sink rejected.
 
-use gossamer_server::api::{self, ChosenLetters, Dropped, Letter, LettersQuery, Redriven};
-use reqwest::Method;
+use gossamer_server::api::{
+    self, ChosenLetters, Letter, LettersQuery,
+    calls::{self, Call},
+};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -19,11 +21,11 @@ pub(super) async fn run(command: Dead, api: &Api, output: Output) -> anyhow::Res
             return show(&list(api, plugin, repository, limit).await?, output);
         }
         Dead::Redrive(letters) => {
-            let answers = change::<Redriven>(api, "redrive", letters).await?;
+            let answers = change(api, calls::REDRIVE_LETTERS, letters).await?;
             (answers.iter().map(|answer| answer.redriven).sum(), "redriven")
         }
         Dead::Drop(letters) => {
-            let answers = change::<Dropped>(api, "drop", letters).await?;
+            let answers = change(api, calls::DROP_LETTERS, letters).await?;
             (answers.iter().map(|answer| answer.dropped).sum(), "dropped")
         }
     };
@@ -75,7 +77,11 @@ fn show(answer: &api::Letters, output: Output) -> anyhow::Result<()> {
 }
 
 /// Returns an answer for each part.
-async fn change<T: DeserializeOwned>(api: &Api, verb: &str, letters: Letters) -> anyhow::Result<Vec<T>> {
+async fn change<T: DeserializeOwned>(
+    api: &Api,
+    call: Call<ChosenLetters, T>,
+    letters: Letters,
+) -> anyhow::Result<Vec<T>> {
     let Letters { plugin, all, repository, sequence } = letters;
     let mut chosen = ChosenLetters::default();
     chosen.subscriber = plugin.clone();
@@ -84,8 +90,7 @@ async fn change<T: DeserializeOwned>(api: &Api, verb: &str, letters: Letters) ->
     let mut answers = Vec::new();
     for part in parts(api, plugin, repository).await? {
         chosen.repository = part;
-        let request = api.request(Method::POST, &format!("/api/v1/events/dead/{verb}")).json(&chosen);
-        answers.push(api.call::<T>(request).await?.typed);
+        answers.push(api.ask_with(call.clone(), &chosen).await?.typed);
     }
     Ok(answers)
 }
@@ -117,6 +122,5 @@ async fn parts(
 }
 
 async fn read(api: &Api, query: &LettersQuery) -> anyhow::Result<api::Letters> {
-    let request = api.request(Method::GET, "/api/v1/events/dead").query(query);
-    Ok(api.call::<api::Letters>(request).await?.typed)
+    Ok(api.ask_with(calls::DEAD_LETTERS, query).await?.typed)
 }

@@ -3,8 +3,8 @@
 use std::io::{self, Write as _};
 use std::time::Duration;
 
-use gossamer_server::api::{Event, TailQuery};
-use reqwest::{Method, Response};
+use gossamer_server::api::{Event, TailQuery, calls};
+use reqwest::Response;
 use tokio::time::{sleep, timeout};
 
 use super::{resolve, row};
@@ -88,7 +88,7 @@ impl Tail {
         query.derived = which.no_derived.then_some(false);
         query.after = self.after;
         query.since = self.options.since.clone().filter(|_| self.after.is_none());
-        let request = api.request(Method::GET, "/api/v1/events/tail").query(&query);
+        let request = api.request_with(calls::TAIL_EVENTS, &query);
         let answer = api.send(request.header(SEEN, self.seen.join(","))).await?;
         let header = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());
         if let Some(begins) = header(BEGINS).and_then(|text| text.parse().ok()) {

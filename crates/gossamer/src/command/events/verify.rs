@@ -1,7 +1,6 @@
 //! `gossamer events verify`: verifies the checksum of every event in the log.
 
-use gossamer_server::api::{Damage, Gap, Verified, VerifyEvents};
-use reqwest::Method;
+use gossamer_server::api::{Damage, Gap, VerifyEvents, calls};
 use serde_json::json;
 
 use crate::api::Api;
@@ -22,8 +21,7 @@ pub(super) async fn run(after: Option<u64>, api: &Api, output: Output) -> anyhow
         (Some(after.unwrap_or_default()), VerifyEvents::default(), Findings::default());
     while let Some(after) = next {
         body.after = after;
-        let answer =
-            api.call::<Verified>(api.request(Method::POST, "/api/v1/events/verify").json(&body)).await?.typed;
+        let answer = api.ask_with(calls::VERIFY_EVENTS, &body).await?.typed;
         findings.checked += answer.checked;
         findings.damaged.extend(answer.damaged);
         (findings.gaps, next) = (answer.gaps, answer.next);

@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context as _, ensure};
 use gossamer_identity::{Grant, GrantPattern};
 use gossamer_server::Settings;
-use gossamer_server::api::NewToken;
+use gossamer_server::api::{NewToken, calls};
 
 use crate::api::Api;
 use crate::command::plugin::remove::forget_once_gone;
@@ -40,7 +40,7 @@ pub(in crate::command) async fn own_api(config: &Settings) -> anyhow::Result<Opt
     let own = format!("{}://{}", if ca.is_some() { "https" } else { "http" }, own_address(config));
     let token = read(&config.data().join("admin.token")).ok().map(|token| token.trim().to_owned());
     let own = Api::with(&own, Login { token, ca, is_session: false })?;
-    Ok(own.get("/api/v1/ca").await.is_ok().then_some(own))
+    Ok(own.ask(calls::AUTHORITY).await.is_ok().then_some(own))
 }
 
 impl Core {
@@ -55,7 +55,7 @@ impl Core {
             return Ok(Self { config, api: Some(own) });
         }
         let api = Api::new(address)?;
-        let members = api.get("/api/v1/members").await.context("log in to this core as an administrator")?;
+        let members = api.ask(calls::MEMBERS).await.context("log in to this core as an administrator")?.json;
         let key = gossamer_identity::NodeKey::load(&config.data().join("identity"))?
             .context("the core has never run")?;
         ensure!(

@@ -5,6 +5,7 @@ use futures::TryFutureExt as _;
 use gossamer_egress::{RemoteRegistry, SendError, read};
 use gossamer_oci::Digest;
 use gossamer_oci::refusal::Code;
+use gossamer_server::api::calls;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 
@@ -26,7 +27,8 @@ impl<'a> Peer<'a> {
     /// None for another registry, which may answer anything at a path that it does not know.
     pub(super) async fn of(source: &'a RemoteRegistry) -> anyhow::Result<Option<Self>> {
         let unknown = "cannot tell whether the source is a Gossamer, whose guards would come along";
-        let ask = || source.fetch(Method::GET, "/api/v1/content/formats", |request| request);
+        let path = calls::FORMATS.path();
+        let ask = || source.fetch(Method::GET, &path, |request| request);
         // Some servers hang up at a path that they do not know. If this one is away instead, the copy fails too.
         let Ok(answer) = ask().or_else(|_| ask()).await else { return Ok(None) };
         if answer.headers().contains_key(Code::HEADER) {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, anyhow, ensure};
 use gossamer_guards::{Guard, Scope};
-use reqwest::Method;
+use gossamer_server::api::calls;
 use serde_json::Value;
 
 use super::Work;
@@ -108,7 +108,7 @@ async fn require_advisories(source: &Peer<'_>, target: &Api, report: &mut Report
     if wanted.is_empty() {
         return Ok(());
     }
-    let here = target.call::<Value>(target.request(Method::GET, "/api/v1/advisories")).await?.json;
+    let here = target.ask(calls::ADVISORIES.untyped()).await?.json;
     let missing = Vec::from_iter(&wanted - &names(&here));
     ensure!(
         missing.is_empty(),

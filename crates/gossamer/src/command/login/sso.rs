@@ -10,8 +10,8 @@ use axum::Router;
 use axum::extract::Query;
 use axum::http::Uri;
 use gossamer_access::oidc::code_flow::reason;
-use gossamer_server::api::{BeginSignIn, BegunSignIn, FinishSignIn, Session};
-use reqwest::{Method, StatusCode, Url};
+use gossamer_server::api::{BeginSignIn, BegunSignIn, FinishSignIn, calls};
+use reqwest::{StatusCode, Url};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -35,10 +35,9 @@ pub(super) async fn sign_in(api: &Api, issuer: Option<String>) -> anyhow::Result
     let listener =
         TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.context("cannot listen for the browser")?;
     let mut begin = BeginSignIn::default();
-    begin.issuer = choose(&api.read::<Session>("/api/v1/session").await?.typed.sso, issuer)?;
+    begin.issuer = choose(&api.ask(calls::SESSION).await?.typed.sso, issuer)?;
     begin.port = Some(listener.local_addr()?.port());
-    let BegunSignIn { url, state, verifier, .. } =
-        api.call(api.request(Method::POST, "/api/v1/sso/begin").json(&begin)).await?.typed;
+    let BegunSignIn { url, state, verifier, .. } = api.ask_with(calls::BEGIN_SIGN_IN, &begin).await?.typed;
 
     let (answers, mut answered) = mpsc::channel(1);
     let callback = Callback { state, answers };
@@ -59,8 +58,7 @@ pub(super) async fn sign_in(api: &Api, issuer: Option<String>) -> anyhow::Result
     finish.verifier = verifier;
     finish.code = code;
     finish.iss = answer.remove("iss");
-    let session: Session =
-        api.call(api.request(Method::POST, "/api/v1/sso/finish").json(&finish)).await?.typed;
+    let session = api.ask_with(calls::FINISH_SIGN_IN, &finish).await?.typed;
     session.token.context("the core has begun no session")
 }
 

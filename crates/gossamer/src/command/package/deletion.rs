@@ -25,7 +25,7 @@ pub(super) struct Deletion<'a> {
 impl Deletion<'_> {
     /// Returns the result as JSON, and in words.
     pub(super) async fn run(&self, is_confirmed: bool) -> anyhow::Result<(Value, String)> {
-        let Content { api, repository } = &self.content;
+        let Content { api, repository, .. } = &self.content;
         let name = self.package.trim();
         if !has_calls_for_packages(repository) {
             repository.require(Verb::Delete)?;
@@ -60,7 +60,7 @@ impl Deletion<'_> {
     }
 
     async fn delete(&self) -> anyhow::Result<(Value, String)> {
-        let Content { api, repository: resolved } = &self.content;
+        let Content { api, repository: resolved, .. } = &self.content;
         let given = &self.package;
         if let Some(template) =
             resolved.answer.delete_file.as_ref().filter(|_| !has_calls_for_packages(resolved))

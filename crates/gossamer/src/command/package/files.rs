@@ -15,7 +15,7 @@ pub(super) async fn delete(
     template: &str,
     given: &str,
 ) -> anyhow::Result<(Value, String)> {
-    let Content { api, repository } = content;
+    let Content { api, repository, .. } = content;
     ensure!(content::exists(api, repository.name()).await?, content.lacks(given));
     let mut files = select(content, given).await?;
     ensure!(!files.is_empty(), content.lacks(given));
@@ -47,7 +47,7 @@ pub(super) async fn forget(
     template: &str,
     given: &str,
 ) -> anyhow::Result<(Value, String)> {
-    let Content { api, repository } = content;
+    let Content { api, repository, .. } = content;
     let mut deleted = None;
     if content::exists(api, repository.name()).await? && !select(content, given).await?.is_empty() {
         deleted = Some(delete(content, template, given).await?);

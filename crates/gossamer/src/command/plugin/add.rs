@@ -8,7 +8,7 @@ mod summary;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::{AgentState, PluginResource, PluginSettings, Plugins};
+use gossamer_server::api::{AgentState, PluginResource, PluginSettings, calls};
 use serde_json::json;
 
 use self::build::Built;
@@ -90,7 +90,7 @@ async fn source<'a>(word: &'a str, api: &Api) -> anyhow::Result<Option<&'a Path>
 }
 
 async fn has_instances(api: &Api, name: &str) -> anyhow::Result<bool> {
-    let plugins = api.read::<Plugins>("/api/v1/plugins").await?.typed.plugins;
+    let plugins = api.ask(calls::PLUGINS).await?.typed.plugins;
     Ok(plugins.iter().any(|plugin| plugin.name == name && !plugin.instances.is_empty()))
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use gossamer_install::Platform;
-use gossamer_server::api::{AgentState, AgentStates, AssignedPlugin, PluginResource, PluginSettings};
+use gossamer_server::api::{AgentState, AssignedPlugin, PluginResource, PluginSettings, calls};
 use gossamer_wire::agent_status::AssignmentState;
 use tokio::time::{Instant, sleep};
 
@@ -61,7 +61,7 @@ enum Verdict {
 }
 
 pub(super) async fn states(api: &Api) -> anyhow::Result<Vec<AgentState>> {
-    Ok(api.read::<AgentStates>("/api/v1/agents").await?.typed.agents)
+    Ok(api.ask(calls::AGENTS).await?.typed.agents)
 }
 
 pub(super) fn has_in_file(agents: &[AgentState], plugin: &str) -> bool {

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use gossamer_oci::escape;
-use gossamer_server::api::{PluginLog, PluginLogLine, PluginLogQuery};
-use reqwest::Method;
+use gossamer_server::api::{PluginLog, PluginLogLine, PluginLogQuery, calls};
 use serde::Deserialize;
 
 use crate::api::Api;
@@ -133,8 +131,7 @@ async fn after(api: &Api, name: &str, position: String) -> anyhow::Result<Plugin
 }
 
 async fn read(api: &Api, name: &str, query: PluginLogQuery) -> anyhow::Result<PluginLog> {
-    let path = format!("/api/v1/plugin-logs/{}", escape::component(name));
-    Ok(api.call(api.request(Method::GET, &path).query(&query)).await?.typed)
+    Ok(api.ask_with(calls::PLUGIN_LOG.of(name), &query).await?.typed)
 }
 
 fn shown(name: &str, PluginLogLine { agent, instance, line, .. }: &PluginLogLine) -> String {

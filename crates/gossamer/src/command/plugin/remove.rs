@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use gossamer_oci::escape;
-use gossamer_server::api::RemovedPlugin;
-use reqwest::{Method, StatusCode};
+use gossamer_server::api::{RemovedPlugin, calls};
+use reqwest::StatusCode;
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::add::report;
 use super::agents::{self, Goal, PAUSE};
-use super::rollout::resource_path;
-use crate::api::{Answer, Api};
+use crate::api::{Answer, Api, if_found};
 use crate::cli::Output;
 use crate::exit::{Class, Failure};
 
@@ -49,7 +47,7 @@ pub(in crate::command) async fn run(name: &str, api: &Api, output: Output) -> an
 
 /// Deletes the plugin's resource, and waits until the agents have stopped it. Returns whether there was one.
 pub(super) async fn stop(api: &Api, name: &str) -> anyhow::Result<bool> {
-    if api.find(api.request(Method::DELETE, &resource_path(name))).await?.is_none() {
+    if if_found(api.ask(calls::DELETE_PLUGIN_SETTINGS.of(name)).await)?.is_none() {
         return Ok(false);
     }
     match agents::wait(api, name, Goal::Gone).await? {
@@ -78,7 +76,7 @@ pub(in crate::command) async fn forget_once_gone(api: &Api, name: &str) -> anyho
 }
 
 async fn forget(api: &Api, name: &str) -> anyhow::Result<Answer<RemovedPlugin>> {
-    api.call(api.request(Method::DELETE, &format!("/api/v1/plugins/{}", escape::component(name)))).await
+    api.ask(calls::REMOVE_PLUGIN.of(name)).await
 }
 
 fn require_confirmed(RemovedPlugin { unheard, .. }: &RemovedPlugin) -> anyhow::Result<()> {

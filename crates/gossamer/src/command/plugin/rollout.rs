@@ -7,20 +7,18 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use gossamer_oci::escape;
 use gossamer_oci::refusal::words;
 use gossamer_server::api::{
-    Guard, Plan, Planned, PluginResource, PluginRollout, PluginSettings, Plugins, PolicyCommand,
-    PolicyDetails, Routes,
+    Guard, Plan, PluginResource, PluginRollout, PluginSettings, PolicyCommand, PolicyDetails, calls,
 };
-use reqwest::{Method, StatusCode};
+use reqwest::StatusCode;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::add::report;
 use super::agents::{self, Goal, PAUSE, Placement, Setback};
 use super::{logs, remove};
-use crate::api::Api;
+use crate::api::{Api, if_found};
 use crate::bundled;
 use crate::cli::Output;
 use crate::command::rule;
@@ -37,14 +35,10 @@ pub(super) struct Rollout<'a> {
 
 /// The plugin's resource, if the catalog has one.
 pub(super) async fn find(api: &Api, name: &str) -> anyhow::Result<Option<PluginResource>> {
-    match api.read(&resource_path(name)).await {
+    match api.ask(calls::PLUGIN_SETTINGS.of(name)).await {
         Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => Ok(None),
         found => Ok(Some(found?.typed)),
     }
-}
-
-pub(super) fn resource_path(name: &str) -> String {
-    format!("/api/v1/plugin-settings/{}", escape::component(name))
 }
 
 /// Such as `notes 0.1.0`, or `npm` for a bundled plugin.
@@ -140,8 +134,7 @@ impl Rollout<'_> {
         wanted.settings = settings;
         wanted.name = (*name).to_owned();
         wanted.revision = Some(String::new());
-        let created: PluginResource =
-            api.call(api.request(Method::PUT, &resource_path(name)).json(&wanted)).await?.typed;
+        let created = api.ask_with(calls::PUT_PLUGIN_SETTINGS.of(name), &wanted).await?.typed;
         let goal = Goal::Serving(revision(&created)?, &created.settings);
         let served = agents::wait(api, name, goal).await?;
         let is_own = find(api, name).await?.is_some_and(|now| now.revision == created.revision);
@@ -292,8 +285,7 @@ impl Rollout<'_> {
         call.is_canary = next.as_ref().is_some_and(|(_, is_canary)| *is_canary);
         call.next = next.map(|(next, _)| next);
         call.revision.clone_from(&present.revision);
-        let path = format!("/api/v1/plugin-rollouts/{}", escape::component(self.name));
-        match self.api.call(self.api.request(Method::POST, &path).json(&call)).await {
+        match self.api.ask_with(calls::ROLL_OUT_PLUGIN.of(self.name), &call).await {
             Err(error) if Failure::status_of(&error) == Some(StatusCode::PRECONDITION_FAILED) => {
                 Err(overtaken(self.name))
             }
@@ -341,16 +333,9 @@ fn after(failure: Failure, undone: anyhow::Result<()>, outcome: &str) -> anyhow:
 // === the cores' plan of versions ===
 
 impl Rollout<'_> {
-    fn policy_path(&self) -> String {
-        format!("/api/v1/policies/{}", escape::component(self.name))
-    }
-
     /// None if the cores know no such plugin.
     async fn details(&self) -> anyhow::Result<Option<PolicyDetails>> {
-        let Some(answer) = self.api.find(self.api.request(Method::GET, &self.policy_path())).await? else {
-            return Ok(None);
-        };
-        Ok(Some(answer.json().await.context("cannot read the core's answer")?))
+        Ok(if_found(self.api.ask(calls::POLICY.of(self.name)).await)?.map(|answer| answer.typed))
     }
 
     async fn plan(&self) -> anyhow::Result<Plan> {
@@ -358,10 +343,7 @@ impl Rollout<'_> {
     }
 
     async fn ask(&self, command: PolicyCommand) -> anyhow::Result<()> {
-        self.api
-            .call::<Planned>(self.api.request(Method::POST, &self.policy_path()).json(&command))
-            .await
-            .map(drop)
+        self.api.ask_with(calls::CHANGE_POLICY.of(self.name), &command).await.map(drop)
     }
 
     /// Agents would run another version only on trial.
@@ -377,7 +359,7 @@ impl Rollout<'_> {
         loop {
             // The core first takes the plan into its own routes.
             sleep(PAUSE).await;
-            let cores = self.api.read::<Routes>("/api/v1/routes").await?.typed.cores;
+            let cores = self.api.ask(calls::ROUTES).await?.typed.cores;
             if cores.iter().all(|core| core.agrees == Some(true)) {
                 return Ok(());
             }
@@ -393,7 +375,7 @@ impl Rollout<'_> {
         let Self { api, name, .. } = self;
         let deadline = Instant::now() + CORES_MAX;
         loop {
-            let plugins = api.read::<Plugins>("/api/v1/plugins").await?.typed.plugins;
+            let plugins = api.ask(calls::PLUGINS).await?.typed.plugins;
             let mut instances =
                 plugins.iter().filter(|plugin| plugin.name == *name).flat_map(|it| &it.instances);
             if instances.all(|instance| instance.version.as_deref() != Some(version)) {

@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, ensure};
 use gossamer_events::repository_name;
 use gossamer_oci::{Reference, RepositoryName, media_type};
-use gossamer_server::api::ArtifactDetails;
+use gossamer_server::api::{ArtifactDetails, ArtifactQuery, ResolvedName, calls};
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::catalog::confirm;
 use super::undo;
-use crate::api::Api;
+use crate::api::{Api, if_found};
 use crate::exit::{Class, Failure};
+use crate::names;
 
 /// The sentence names this many of the remaining tags. The JSON has them all.
 const NAMED_MAX: usize = 10;
@@ -25,6 +26,7 @@ pub(in crate::command) async fn delete(
     is_forever: bool,
 ) -> anyhow::Result<(Value, String)> {
     let (repository, reference) = parse(name)?;
+refuse_group(api, &repository, &reference).await?;
     let ask = |what: &str| if is_confirmed { Ok(()) } else { confirm(name, &format!("Delete {what}?")) };
     if is_forever {
         ask(&format!("the image {name} for good"))?;
@@ -47,6 +49,22 @@ pub(in crate::command) async fn delete(
     image.tags.retain(|other| other != tag.as_str());
     let sentence = format!("Deleted the tag {name}. {}", remainder(&repository, &image));
     Ok((json!({ "deleted": name, "digest": image.digest, "remaining_tags": image.tags }), sentence))
+}
+
+/// The image is a member's, whose other users would lose it too. So the user must name the member.
+async fn refuse_group(api: &Api, repository: &RepositoryName, reference: &Reference) -> anyhow::Result<()> {
+let ResolvedName { group, member, .. } = names::resolve(api, repository.as_str()).await?.answer;
+let Some(group) = group else { return Ok(()) };
+let failure = match member {
+Some(member) => {
+let separator = if reference.tag().is_some() { ':' } else { '@' };
+Failure::new(Class::Failed, format!("{group} is a group, and serves {repository} from {member}"))
+.advise(format!("Delete it there: `gossamer repo delete {member}{separator}{reference}`."))
+}
+None => Failure::new(Class::Failed, format!("{group} is a group, whose images are stored in its members"))
+.advise(format!("Delete it in the member. `gossamer ls {group}` shows those that you may read.")),
+};
+Err(failure.into())
 }
 
 /// Also the image of a tag that was deleted before, which is still there.
@@ -146,14 +164,15 @@ async fn find(
     repository: &RepositoryName,
     reference: &Reference,
 ) -> anyhow::Result<ArtifactDetails> {
-    let kind = if reference.tag().is_some() { "tag" } else { "digest" };
-    let query = [("stored", repository.as_str()), (kind, &reference.to_string())];
-    let request = api.request(Method::GET, "/api/v1/content/artifact").query(&query);
-    let Some(answer) = api.find(request).await? else {
+    let mut query = ArtifactQuery::default();
+query.stored = repository.to_string();
+let (kind, field) = if reference.tag().is_some() { ("tag", &mut query.tag) } else { ("digest", &mut query.digest) };
+*field = Some(reference.to_string());
+let Some(answer) = if_found(api.ask_with(calls::ARTIFACT, &query).await)? else {
         let unknown = Failure::new(Class::NotFound, format!("{repository} has no {kind} {reference}"));
         return Err(unknown.advise(format!("See `gossamer ls {repository}`.")).into());
     };
-    answer.json().await.context("cannot read the core's answer")
+    Ok(answer.typed)
 }
 
 /// What becomes of the image, which has lost the tag.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gossamer_agent::Config;
 use gossamer_server::Settings;
-use gossamer_server::api::Plugins;
+use gossamer_server::api::calls;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -82,7 +82,7 @@ async fn processes(agent: &Config, client: &AgentClient, core: Option<&Api>) -> 
         };
     }
     let Some(core) = core else { return Ok(all) };
-    let known = core.read::<Plugins>("/api/v1/plugins").await?.typed.plugins;
+    let known = core.ask(calls::PLUGINS).await?.typed.plugins;
     for process in agent.processes.iter().filter(|process| all.ready.contains(&process.name)) {
         let Some(name) = &process.plugin else { continue };
         let mut instances = known.iter().filter(|it| it.name == name.as_str()).flat_map(|it| &it.instances);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use gossamer_server::api::{AccessToken, NewAccessToken, Session};
-use reqwest::{Method, StatusCode};
+use gossamer_server::api::{AccessToken, NewAccessToken, calls};
+use reqwest::StatusCode;
 
 use super::files::Files;
 use super::{Client, SYSTEM, config, describing, home, netrc, npmrc, place};
@@ -38,7 +38,7 @@ impl Token {
         repository: &Managed<'_>,
     ) -> anyhow::Result<Option<Self>> {
         let Some(given) = api.token().filter(|token| !token.is_empty()) else { return Ok(None) };
-        let session: Session = api.read("/api/v1/session").await?.typed;
+        let session = api.ask(calls::SESSION).await?.typed;
         if let Some(about) = session.access_token {
             let secret = given.rsplit(':').next().unwrap_or(given);
             return Self::checked(secret.to_owned(), about, Vec::new()).map(Some);
@@ -57,9 +57,11 @@ impl Token {
         {
             return Ok(Some(Self { replaced, ..Self::checked(secret.clone(), about, earlier)? }));
         }
-        let request = api.request(Method::POST, "/api/v1/access-tokens").json(&wanted);
-        let mut about: AccessToken =
-            api.call(request).await.context("cannot create an access token for the client")?.typed;
+        let mut about: AccessToken = api
+            .ask_with(calls::CREATE_ACCESS_TOKEN, &wanted)
+            .await
+            .context("cannot create an access token for the client")?
+            .typed;
         let token = Self::checked(about.token.take().unwrap_or_default(), about, earlier)?;
         secrets.push(token.secret.clone());
         *text = serde_json::to_string_pretty(&created)?;
@@ -129,7 +131,7 @@ fn client(api: &Api, ca: Option<String>, credentials: &str) -> anyhow::Result<Ap
 
 /// None if the credentials are no valid access token.
 async fn access_token(api: &Api) -> anyhow::Result<Option<AccessToken>> {
-    match api.read::<Session>("/api/v1/session").await {
+    match api.ask(calls::SESSION).await {
         Err(error) if Failure::status_of(&error) == Some(StatusCode::UNAUTHORIZED) => Ok(None),
         session => Ok(session?.typed.access_token),
     }

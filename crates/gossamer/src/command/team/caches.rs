@@ -1,10 +1,8 @@
 //! Names the caches that a team takes over, and that lose what the environment of their plugin has given them.
 
 use futures::{StreamExt as _, stream};
-use gossamer_server::api::TriedUpstream;
+use gossamer_server::api::{TryUpstream, calls};
 use gossamer_wildcard::Syntax;
-use reqwest::Method;
-use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::command::answer::{items, text};
@@ -20,8 +18,8 @@ pub(super) async fn warn_of_losses(api: &Api, patterns: &[String]) {
     if patterns.is_empty() {
         return;
     }
-    let exported = match api.call::<Value>(api.request(Method::GET, "/api/v1/export")).await {
-        Ok(exported) => exported.json,
+    let exported = match api.get(&calls::EXPORT.path()).await {
+        Ok(exported) => exported,
         Err(error) => {
             return eprintln!("Warning: cannot check whether the team's caches still work: {error:#}");
         }
@@ -44,8 +42,9 @@ fn is_owned(patterns: &[String], name: &str) -> bool {
 }
 
 async fn loss(api: &Api, name: String) -> Option<String> {
-    let request = api.request(Method::POST, "/api/v1/try-upstream").json(&json!({ "repository": name }));
-    let reason = match api.call::<TriedUpstream>(request).await {
+    let mut call = TryUpstream::default();
+    call.repository = name.clone();
+    let reason = match api.ask_with(calls::TRY_UPSTREAM, &call).await {
         Ok(answer) => answer.typed.failure.or(answer.typed.withheld)?,
         Err(error) => format!("its upstream could not be tried: {error:#}"),
     };

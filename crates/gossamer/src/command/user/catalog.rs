@@ -1,8 +1,7 @@
 //! `gossamer user`: changes the users of a running core.
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::{ChangePassword, ImportUsers, RebindUsers, ResourceChanges, Resources, Session};
-use reqwest::Method;
+use gossamer_server::api::{ChangePassword, ImportUsers, RebindUsers, ResourceChanges, calls};
 use serde_json::{Value, json};
 
 use super::{hash, password, say};
@@ -53,8 +52,7 @@ pub(super) async fn run(command: UserCommand, api: &Api, output: Output) -> anyh
         UserCommand::Rebind { name } => {
             let mut call = RebindUsers::default();
             call.name = name;
-            let request = api.request(Method::POST, "/api/v1/rebind-users").json(&call);
-            resource::print_changes(&api.call(request).await?, false, output)
+            resource::print_changes(&api.ask_with(calls::REBIND_USERS, &call).await?, false, output)
         }
         UserCommand::List => list(api, output).await,
         UserCommand::Lookup { name } => super::lookup::run(api, name, output).await,
@@ -63,7 +61,7 @@ pub(super) async fn run(command: UserCommand, api: &Api, output: Output) -> anyh
             call.accounts = gossamer_disk::text::read(&accounts)
                 .with_context(|| format!("cannot read {}", accounts.display()))?;
             call.dry_run = dry_run;
-            let answer = api.call(api.request(Method::POST, "/api/v1/import-users").json(&call)).await?;
+            let answer = api.ask_with(calls::IMPORT_USERS, &call).await?;
             resource::print_changes(&answer, dry_run, output)
         }
     }
@@ -88,7 +86,7 @@ async fn remove(api: &Api, name: &str, output: Output) -> anyhow::Result<()> {
 /// A rule may be older than the user: a file keeps its rules after a deletion, and so did the catalog before 0.4.0.
 async fn warn_of_rules(api: &Api, name: &str) {
     let principal = format!("user/{}", account(name));
-    let Ok(answer) = api.read::<Resources>("/api/v1/rules").await else { return };
+    let Ok(answer) = api.ask(calls::RULES).await else { return };
     for rule in answer.typed.rules.iter().filter(|rule| rule.principals.contains(&principal)) {
         eprintln!(
             "Warning: the rule {} already names {principal}. If it was meant for an earlier user, remove the name there.",
@@ -129,7 +127,7 @@ fn with_password(password: Password, is_temporary: bool) -> anyhow::Result<Field
 
 async fn passwd(options: UserPassword, api: &Api, output: Output) -> anyhow::Result<()> {
     let UserPassword { name, password, temporary, old_password_file } = options;
-    let session: Session = api.read("/api/v1/session").await?.typed;
+    let session = api.ask(calls::SESSION).await?.typed;
     let own = session.principal.strip_prefix("user/");
     let meant = name.as_deref().unwrap_or(&session.principal);
     ensure!(!meant.starts_with("ldap/"), "the password of {meant} is the directory's: change it there");
@@ -181,8 +179,7 @@ pub(in crate::command) async fn change_own(
     name.clone_into(&mut call.name);
     old.clone_into(&mut call.password);
     new.clone_into(&mut call.new_password);
-    let request = api.unauthenticated(Method::POST, "/api/v1/password").json(&call);
-    api.call::<ResourceChanges>(request).await.map(drop)
+    api.ask_unauthenticated(calls::CHANGE_PASSWORD, &call).await.map(drop)
 }
 
 /// The stored login ends with the old password.
@@ -197,7 +194,7 @@ async fn log_in_again(api: &Api, name: &str, password: &str) -> anyhow::Result<(
 }
 
 async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
-    api.call(api.request(Method::GET, "/api/v1/users")).await?.print(output, |all: &Value| {
+    api.ask(calls::USERS.untyped()).await?.print(output, |all: &Value| {
         let row = |user: &Value| {
             let is = |key, value: bool| user.get(key) == Some(&value.into());
             let states = [

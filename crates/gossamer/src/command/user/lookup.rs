@@ -1,8 +1,7 @@
 //! `gossamer user lookup`.
 
 use anyhow::bail;
-use gossamer_server::api::{UserLookup, UserLookupQuery};
-use reqwest::Method;
+use gossamer_server::api::{UserLookup, UserLookupQuery, calls};
 
 use crate::api::Api;
 use crate::cli::Output;
@@ -15,8 +14,7 @@ pub(super) async fn run(api: &Api, name: String, output: Output) -> anyhow::Resu
     // People log in with only the last part of their principal.
     let is_principal = name.starts_with("ldap/") || name.starts_with("user/");
     query.name = name.rsplit('/').next().filter(|_| is_principal).unwrap_or(&name).to_owned();
-    let request = api.request(Method::GET, "/api/v1/lookup-user").query(&query);
-    let answer = api.call::<UserLookup>(request).await?;
+    let answer = api.ask_with(calls::LOOK_UP_USER, &query).await?;
     if let Some(found) = &answer.typed.principal
         && is_principal
         && found.to_lowercase() != name.to_lowercase()

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use axum::extract::{Path, State};
 use axum::middleware::from_fn_with_state;
-use axum::routing::get;
 use axum::{Extension, Json, Router};
 use bytes::Bytes;
 use futures::future::join_all;
 use gossamer_cluster::Cluster;
 use gossamer_oci::PluginName;
 use gossamer_server_access::access::Principal;
+use gossamer_server_api::api::calls;
 use gossamer_server_api::{Fields, api, texts};
 use gossamer_server_resources::resources::Resources;
 use gossamer_wire::agent_status::{AgentStatus, AssignmentStatus, LogPiece, LogPieces, LogRequest};
@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::input::{QueryOf, bad, query};
 use super::{Admin, administer, resources};
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 
 /// How long an agent may take to respond. It has its status in memory, and reads little of a log.
@@ -45,8 +45,8 @@ type Unheard = String;
 pub(in crate::http) fn router(admin: &Arc<Admin>, resources: &Arc<Resources>) -> Router {
     let state = (Arc::clone(admin), Arc::clone(resources));
     Router::new()
-        .route("/api/v1/agents", get(boxed(&state, list)))
-        .route("/api/v1/plugin-logs/{name}", get(boxed(&state, log)))
+        .serve(calls::AGENTS, &state, list)
+        .serve(calls::PLUGIN_LOG, &state, log)
         .route_layer(from_fn_with_state(Arc::clone(admin), administer))
         .with_state(())
 }

@@ -8,13 +8,13 @@ use axum::{Extension, Json};
 use gossamer_oci::{Digest, Reference, media_type};
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
+use gossamer_server_browse::artifact::{self, Reader, unread};
 use http::HeaderValue;
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION};
 use http::request::Parts;
 
 use super::Admin;
 use super::input::{QueryOf, bad, field, query};
-use crate::artifact::{self, Reader, unread};
 use crate::http::problem::Problem;
 use crate::http::{content, sandbox};
 

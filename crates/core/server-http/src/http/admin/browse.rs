@@ -11,12 +11,12 @@ use gossamer_registry::backup::VersionFile;
 use gossamer_registry::{Error, Page, Registry, StoredManifest, TaggedManifest};
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api, text};
+use gossamer_server_browse::content::failed;
 use time::format_description::well_known::Rfc3339;
 use tokio::time::Instant;
 
 use super::Admin;
 use super::input::{QueryOf, field, query};
-use crate::content::failed;
 use crate::http::problem::Problem;
 
 const REPOSITORIES_MAX: usize = 100;

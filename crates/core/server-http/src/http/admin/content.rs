@@ -6,19 +6,22 @@ use axum::extract::State;
 use axum::{Extension, Json};
 use gossamer_oci::RepositoryName;
 use gossamer_policy::Shows;
-use gossamer_server_access::access::Principal;
+use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_browse::content::entries::View;
+use gossamer_server_browse::content::repositories::Selection;
+use gossamer_server_browse::content::source::{self, Prefixes};
+use gossamer_server_browse::content::{self, Filter, Grouping, Paging, REACHED_MAX, Sort};
 use gossamer_server_cache::cache::Caches;
+use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_resources::resources::Resources;
+use gossamer_settings::images::Layout;
 
 use super::Admin;
 use super::input::{QueryOf, bad, field, query};
-use crate::content::entries::View;
-use crate::content::repositories::Selection;
-use crate::content::source::{self, Prefixes};
-use crate::content::{self, Filter, Grouping, Paging, REACHED_MAX, Sort};
 use crate::http::image_names;
 use crate::http::problem::Problem;
+use crate::image_groups;
 
 pub(super) async fn formats(
     State(admin): State<Arc<Admin>>,
@@ -53,12 +56,46 @@ pub(super) async fn name(
     State(admin): State<Arc<Admin>>,
     Extension(principal): Extension<Principal>,
     resources: Option<Extension<Arc<Resources>>>,
+    extensions: http::Extensions,
     wanted: QueryOf<api::ContentRepositoryQuery>,
 ) -> Result<Json<api::ResolvedName>, Problem> {
     // A router that an embedding program has put together has no resources.
     let Some(Extension(resources)) = resources else { return Err(super::unknown().await) };
     let given: RepositoryName = field("repository", &query(wanted)?.repository)?;
-    content::name::resolve(&admin.gateway, &resources, &principal, &given).await.map(Json)
+    let mut resolved = content::name::resolve(&admin.gateway, &resources, &principal, &given).await?;
+    if resolved.plugin.is_none()
+        && let Some(layout) = image_names::layout(&extensions)
+    {
+        add_group(&admin.gateway, &principal, layout, &given, &mut resolved).await?;
+    }
+    Ok(Json(resolved))
+}
+
+/// Names the group of images and the member that answers, as far as the caller may pull them.
+async fn add_group(
+    gateway: &Gateway,
+    principal: &Principal,
+    layout: &Layout,
+    name: &RepositoryName,
+    resolved: &mut api::ResolvedName,
+) -> Result<(), Problem> {
+    // Rights such as those for `all/**` hold below a prefix, and not for its own name.
+    let Ok(below) = format!("{name}/image").parse::<RepositoryName>() else { return Ok(()) };
+    let Some(group) = layout.group_of(below.as_str()) else { return Ok(()) };
+    let may_pull = gateway.access.may(principal, Action::Pull, name).await;
+    if may_pull || gateway.access.may(principal, Action::Pull, &below).await {
+        resolved.group = Some(group.to_owned());
+    }
+    if !may_pull {
+        return Ok(());
+    }
+    let member = image_groups::stored_member(&gateway.registry, layout, name).await;
+    if let Some(member) = member.map_err(|error| content::failed(&error))?
+        && gateway.access.may(principal, Action::Pull, &member).await
+    {
+        resolved.member = Some(member.to_string());
+    }
+    Ok(())
 }
 
 pub(super) async fn repositories(
@@ -147,12 +184,15 @@ pub(super) async fn entries(
         }
         (_, Some(_)) => return Err(bad("file: it needs the view `files`")),
     };
-    if members && !matches!(view, View::Files(Grouping::Packages)) {
-        return Err(bad("members: it needs the view `packages`, and no package"));
-    }
-    let view = if members { View::Members } else { view };
+    let view = match view {
+        View::Files(grouping) if members => View::Members(grouping),
+        View::Tags { .. } | View::Untagged if members => {
+            return Err(bad("members: it needs the view `packages` or `files`"));
+        }
+        View::Files(_) | View::Members(_) | View::Tags { .. } | View::Untagged => view,
+    };
     let paging = parse_paging(filter, sort, offset, after)?;
-    if paging.sort == Sort::Largest && !matches!(view, View::Files(_) | View::Members) {
+    if paging.sort == Sort::Largest && view.grouping().is_none() {
         return Err(bad("sort: images cannot be sorted by size"));
     }
     if paging.offset >= REACHED_MAX {

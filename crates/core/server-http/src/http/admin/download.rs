@@ -10,6 +10,7 @@ use gossamer_registry::activity::Served;
 use gossamer_server_access::access::{Principal, RefusalKind};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_base::headers::value;
+use gossamer_server_browse::artifact::{self, Reader};
 use gossamer_server_gateway::responses::downloads::Answered;
 use http::StatusCode;
 use http::header::CONTENT_DISPOSITION;
@@ -17,7 +18,6 @@ use http::request::Parts;
 
 use super::Admin;
 use super::input::{BodyOf, QueryOf, bad, body, field, query};
-use crate::artifact::{self, Reader};
 use crate::http::authenticate::{self, login};
 use crate::http::logs::Actor;
 use crate::http::problem::Problem;

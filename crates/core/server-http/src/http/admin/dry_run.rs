@@ -6,6 +6,7 @@ use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use gossamer_server_access::access::Principal;
+use gossamer_server_browse::search::Search;
 use gossamer_server_gateway::admission;
 use gossamer_server_gateway::gateway::input::input;
 use gossamer_server_routing::decisions::{self, Decided, Record};
@@ -17,7 +18,6 @@ use super::Admin;
 use crate::http::denied::Denials;
 use crate::http::image_names::Prefix;
 use crate::http::{DryRun, artifacts, v2};
-use crate::search::Search;
 
 /// More than any error has.
 const ERROR_BYTES_MAX: usize = 64 << 10;

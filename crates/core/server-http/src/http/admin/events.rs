@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use axum::Router;
-use axum::routing::{delete, get, post};
 use gossamer_events::{Head, SubscriberName};
 use gossamer_node::Chain;
+use gossamer_server_api::api::calls;
 use gossamer_server_base::error;
 use gossamer_server_delivery::fanout::{Destinations, Fanout};
 use gossamer_server_delivery::sinks::Sinks;
@@ -30,7 +30,7 @@ use tokio::sync::Semaphore;
 
 use self::described::Described;
 use super::Admin;
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 
 /// Event streams that may be open at once. Each reads the log separately.
@@ -54,18 +54,18 @@ struct Interests {
 
 pub(super) fn router(admin: &Arc<Admin>) -> Router {
     Router::new()
-        .route("/api/v1/events", get(boxed(admin, listing::list)))
-        .route("/api/v1/events/{sequence}", get(boxed(admin, listing::show)))
-        .route("/api/v1/events/tail", get(boxed(admin, tail::tail)))
-        .route("/api/v1/events/lanes", get(boxed(admin, lanes::list)))
-        .route("/api/v1/events/lanes/give-up", post(boxed(admin, lanes::give_up)))
-        .route("/api/v1/events/subscribers/{name}", delete(boxed(admin, subscribers::forget)))
-        .route("/api/v1/plugins/{name}", delete(boxed(admin, subscribers::remove)))
-        .route("/api/v1/events/replay", post(boxed(admin, replay::replay)))
-        .route("/api/v1/events/verify", post(boxed(admin, verify::verify)))
-        .route("/api/v1/events/dead", get(boxed(admin, dead::list)))
-        .route("/api/v1/events/dead/redrive", post(boxed(admin, dead::redrive)))
-        .route("/api/v1/events/dead/drop", post(boxed(admin, dead::drop)))
+        .serve(calls::EVENTS, admin, listing::list)
+        .serve(calls::EVENT, admin, listing::show)
+        .serve(calls::TAIL_EVENTS, admin, tail::tail)
+        .serve(calls::LANES, admin, lanes::list)
+        .serve(calls::GIVE_UP, admin, lanes::give_up)
+        .serve(calls::FORGET_SUBSCRIBER, admin, subscribers::forget)
+        .serve(calls::REMOVE_PLUGIN, admin, subscribers::remove)
+        .serve(calls::REPLAY_EVENTS, admin, replay::replay)
+        .serve(calls::VERIFY_EVENTS, admin, verify::verify)
+        .serve(calls::DEAD_LETTERS, admin, dead::list)
+        .serve(calls::REDRIVE_LETTERS, admin, dead::redrive)
+        .serve(calls::DROP_LETTERS, admin, dead::drop)
 }
 
 // === impl Events ===

@@ -3,23 +3,23 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use axum::routing::post;
 use axum::{Json, Router};
 use gossamer_node::Chain;
 use gossamer_registry::{CollectionOptions, Error};
-use gossamer_server_api::api;
+use gossamer_server_api::api::{self, calls};
 use gossamer_server_base::error;
 use http::StatusCode;
 
 use super::Admin;
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 
 pub(super) fn router(admin: &Arc<Admin>) -> Router {
-    Router::new()
-        .route("/api/v1/gc", post(boxed(admin, collect)))
-        .route("/api/v1/gc/undo", post(boxed(admin, undo)))
-        .route("/api/v1/gc/undo/{*name}", post(boxed(admin, undo_in)))
+    Router::new().serve(calls::COLLECT, admin, collect).serve(calls::UNDO_COLLECTION, admin, undo).serve(
+        calls::UNDO_CLEAN_UP,
+        admin,
+        undo_in,
+    )
 }
 
 /// Collects garbage on this core now. With `dry_run`, only returns what would be removed.

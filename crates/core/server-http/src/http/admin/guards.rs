@@ -159,6 +159,6 @@ fn hide_packages(guard: &mut Guard) {
 
 /// Which flaws a site has, and which it lets pass, is not for visitors.
 async fn require_login(gateway: &Gateway, by: &Principal) -> Result<(), Problem> {
-    let is_known = crate::content::sees_users(gateway, by).await;
+    let is_known = gossamer_server_browse::content::sees_users(gateway, by).await;
     if is_known { Ok(()) } else { Err(Problem::refused(true, "see guards and vulnerabilities")) }
 }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use gossamer_node::Chain;
 use gossamer_oci::PluginName;
 use gossamer_policy::rollout::{Command, Plan, Versions};
 use gossamer_policy::{Difference, Input};
+use gossamer_server_api::api::calls;
 use gossamer_server_api::{Fields, api, json, text};
 use gossamer_server_base::error;
 use gossamer_server_routing::directory::{Active, Held, Plugin, UnroutedVersion};
@@ -19,7 +19,7 @@ use serde_json::Map;
 
 use super::Admin;
 use super::input::{BodyOf, QueryOf, bad, body, field, query};
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::logs;
 use crate::http::problem::Problem;
 
@@ -31,10 +31,10 @@ const SHOWN_MAX: usize = 20;
 
 pub(super) fn router(admin: &Arc<Admin>) -> Router {
     Router::new()
-        .route("/api/v1/policies", get(boxed(admin, list)))
-        .route("/api/v1/policies/{plugin}", get(boxed(admin, show)))
-        .route("/api/v1/policies/{plugin}", post(boxed(admin, ask)))
-        .route("/api/v1/policies/{plugin}/diff", get(boxed(admin, diff)))
+        .serve(calls::POLICIES, admin, list)
+        .serve(calls::POLICY, admin, show)
+        .serve(calls::CHANGE_POLICY, admin, ask)
+        .serve(calls::DIFF_POLICY, admin, diff)
 }
 
 async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Policies> {

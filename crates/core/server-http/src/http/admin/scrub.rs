@@ -6,7 +6,6 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
-use axum::routing::{get, post};
 use axum::{Json, Router};
 use gossamer_events::owner_key;
 use gossamer_node::Chain;
@@ -14,13 +13,14 @@ use gossamer_oci::Digest;
 use gossamer_registry::Error;
 use gossamer_registry::identity::layouts::download_path;
 use gossamer_registry::lost::{LostBlob, Use};
+use gossamer_server_api::api::calls;
 use gossamer_server_api::{Fields, api, json};
 use gossamer_server_base::error;
 use http::StatusCode;
 
 use super::Admin;
 use super::input::{bad, query};
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 
 /// Repairs count as the uploads of this principal.
@@ -28,10 +28,11 @@ const UPLOADER: &str = "repair";
 
 pub(super) fn router(admin: &Arc<Admin>) -> Router {
     Router::new()
-        .route("/api/v1/scrub", get(boxed(admin, damaged)))
-        .route("/api/v1/scrub/lost", get(boxed(admin, lost)))
-        .route("/api/v1/scrub/check", post(boxed(admin, check_page)))
-        .route("/api/v1/scrub/blobs/{digest}", post(boxed(admin, check)).put(boxed(admin, store)))
+        .serve(calls::DAMAGED_BLOBS, admin, damaged)
+        .serve(calls::LOST_BLOBS, admin, lost)
+        .serve(calls::CHECK_BLOBS, admin, check_page)
+        .serve(calls::CHECK_BLOB, admin, check)
+        .serve(calls::STORE_BLOB, admin, store)
 }
 
 /// The blobs that are damaged or missing and have not been pushed again.

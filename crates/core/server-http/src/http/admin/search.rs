@@ -6,13 +6,13 @@ use axum::extract::State;
 use axum::{Extension, Json};
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
+use gossamer_server_browse::content::may_browse;
+use gossamer_server_browse::search::{Kind, Query, Search};
 use http::header::HOST;
 use http::{HeaderMap, Uri};
 
 use super::input::{QueryOf, bad, query};
-use crate::content::may_browse;
 use crate::http::problem::Problem;
-use crate::search::{Kind, Query, Search};
 
 const LIMIT: usize = 20;
 const LIMIT_MAX: usize = 500;

@@ -101,7 +101,7 @@ async fn describe(access: &Access, login: &Login) -> api::Session {
         team_patterns,
         may_observe: access.may_observe(principal).await,
         may_list: access.may_everywhere(principal, Action::List).await,
-        may_browse: crate::content::is_browsable(access, principal).await,
+        may_browse: gossamer_server_browse::content::is_browsable(access, principal).await,
         expires: login.until,
         access_token: access.access_token_of(principal).await.map(access_tokens::describe),
         sso: access.sso_issuers(),

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::routing::post;
 use axum::{Extension, Json, Router};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Principal};
-use gossamer_server_api::api;
+use gossamer_server_api::api::{self, calls};
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_resources::resources::{Error, FormatCall, Resources};
 use http::StatusCode;
@@ -17,7 +16,7 @@ use super::formats::AsCaller;
 use super::input::{BodyOf, body, field};
 use super::resources::problem;
 use crate::http::caches::LiveCaches;
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 
 #[derive(Clone)]
@@ -34,7 +33,7 @@ pub(in crate::http) fn router(
 ) -> Router {
     let trials =
         Trials { gateway: Arc::clone(gateway), resources: Arc::clone(resources), caches: caches.clone() };
-    Router::new().route("/api/v1/try-upstream", post(boxed(&trials, answer))).with_state(())
+    Router::new().serve(calls::TRY_UPSTREAM, &trials, answer).with_state(())
 }
 
 async fn answer(

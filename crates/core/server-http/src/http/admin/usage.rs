@@ -4,22 +4,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::routing::get;
 use axum::{Extension, Json, Router};
 use gossamer_events::{is_marks_of_images, owner_key};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Registry;
 use gossamer_registry::management::{HistoryOf, UsageRow};
 use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_api::api::calls;
 use gossamer_server_api::{Fields, api};
+use gossamer_server_browse::content::failed;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_resources::resources::{Document, Kind, Resources};
 
 use super::input::{QueryOf, bad, field, query};
 use super::resources::problem;
 use crate::activity::Activity;
-use crate::content::failed;
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 
 const ENTRIES: usize = 50;
@@ -34,9 +34,9 @@ pub(in crate::http) struct Reports {
 
 pub(in crate::http) fn router(reports: &Reports) -> Router {
     Router::new()
-        .route("/api/v1/usage", get(boxed(reports, usage)))
-        .route("/api/v1/usage/history", get(boxed(reports, history)))
-        .route("/api/v1/activity", get(boxed(reports, activity)))
+        .serve(calls::USAGE, reports, usage)
+        .serve(calls::USAGE_HISTORY, reports, history)
+        .serve(calls::ACTIVITY, reports, activity)
         .with_state(())
 }
 

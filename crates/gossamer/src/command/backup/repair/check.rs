@@ -1,9 +1,7 @@
 //! Has the cores check all blobs, so that a repair also covers what no download has met.
 
-use anyhow::Context as _;
-use gossamer_server::api::{CheckQuery, CheckedBlobs};
+use gossamer_server::api::{CheckQuery, calls};
 use gossamer_server::backup::{Progress, ProgressCallback};
-use reqwest::Method;
 
 use crate::api::Api;
 
@@ -24,8 +22,7 @@ pub(super) async fn all(api: &Api, depth: Depth, show: &ProgressCallback) -> any
     let stage = if wanted.hash { "verify" } else { "presence" };
     let mut done = 0;
     loop {
-        let answer = api.send(api.request(Method::POST, "/api/v1/scrub/check").json(&wanted)).await?;
-        let checked: CheckedBlobs = answer.json().await.context("cannot read the core's answer")?;
+        let checked = api.ask_with(calls::CHECK_BLOBS, &wanted).await?.typed;
         done = checked.next.as_deref().map_or(POSITIONS, position).max(done);
         show(Progress { stage, done, total: POSITIONS });
         if checked.next.is_none() {

@@ -7,9 +7,9 @@ pub(super) mod indexes;
 
 use anyhow::Context as _;
 use gossamer_egress::{RemoteRegistry, Trial};
-use gossamer_server::api::TriedUpstream;
-use reqwest::{Method, StatusCode};
-use serde_json::{Value, json};
+use gossamer_server::api::{TriedUpstream, TryUpstream, calls};
+use reqwest::StatusCode;
+use serde_json::Value;
 
 use super::outcome::Tally;
 use super::paths::Located;
@@ -141,9 +141,9 @@ async fn try_upstream(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Re
         if stored.get("offline") == Some(&Value::Bool(true)) {
             return Ok(Trial::default());
         }
-        let call = json!({ "repository": settings::long_name(api, proxy) });
-        let answer =
-            api.call::<TriedUpstream>(api.request(Method::POST, "/api/v1/try-upstream").json(&call)).await;
+        let mut call = TryUpstream::default();
+        call.repository = settings::long_name(api, proxy);
+        let answer = api.ask_with(calls::TRY_UPSTREAM, &call).await;
         let TriedUpstream { failure, status, .. } = answer?.typed;
         let is_reached = failure.is_none() || status == Some(StatusCode::FORBIDDEN.as_u16());
         if is_reached && let Err(error) = ask_for_absent(importer, proxy).await {

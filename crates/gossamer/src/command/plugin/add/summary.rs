@@ -1,7 +1,7 @@
 //! What a plugin claims, subscribes to and may write, which `plugin add` shows before it changes anything.
 
 use gossamer_events::subscription::Subscription;
-use gossamer_server::api::{self, PluginSettings, Plugins, Resources};
+use gossamer_server::api::{self, PluginSettings, calls};
 use gossamer_wildcard::Syntax;
 use indicatif::HumanBytes;
 use serde_json::{Value, json};
@@ -123,7 +123,7 @@ fn shown(Subscription { media_types, repositories, derived }: &Subscription) -> 
 }
 
 async fn announced_subscription(api: &Api, name: &str) -> anyhow::Result<Option<Option<api::Subscription>>> {
-    let plugins = api.read::<Plugins>("/api/v1/plugins").await?.typed.plugins;
+    let plugins = api.ask(calls::PLUGINS).await?.typed.plugins;
     let plugin = plugins.into_iter().find(|plugin| plugin.name == name);
     Ok(plugin.and_then(|plugin| plugin.active).map(|active| active.subscription))
 }
@@ -132,13 +132,13 @@ async fn announced_subscription(api: &Api, name: &str) -> anyhow::Result<Option<
 async fn writable(api: &Api, name: &str) -> anyhow::Result<Vec<String>> {
     let principal = format!("plugin/{name}");
     let mut patterns = vec![format!("artifacts/{name}/**")];
-    for rule in api.read::<Resources>("/api/v1/rules").await?.typed.rules {
+    for rule in api.ask(calls::RULES).await?.typed.rules {
         let is_meant = rule.principals.iter().any(|pattern| Syntax::Rule.matches(pattern, &principal));
         if is_meant && rule.actions.iter().any(|action| !READING.contains(&action.as_str())) {
             patterns.extend(rule.repositories);
         }
     }
-    for team in api.read::<Resources>("/api/v1/teams").await?.typed.teams {
+    for team in api.ask(calls::TEAMS).await?.typed.teams {
         if team.members.get(&principal).is_some_and(|role| role != "reader") {
             patterns.extend(team.repositories);
         }

@@ -10,6 +10,7 @@ use axum::{Extension, Json, Router};
 use gossamer_events::SubscriberName;
 use gossamer_registry::LettersFilter;
 use gossamer_server_access::access::Principal;
+use gossamer_server_api::api::calls;
 use gossamer_server_api::{Fields, api};
 use gossamer_server_resources::resources::{Kind, Resources};
 use http::StatusCode;
@@ -18,7 +19,7 @@ use tokio::time::timeout;
 use super::{attempts, failed};
 use crate::http::admin::resources::problem;
 use crate::http::admin::{Admin, other_cores};
-use crate::http::handler::boxed;
+use crate::http::handler::{Serve as _, boxed};
 use crate::http::problem::Problem;
 
 /// Served only to other cores.
@@ -34,10 +35,10 @@ type Outages = BTreeMap<SubscriberName, String>;
 
 pub(in crate::http) fn for_users(admin: &Arc<Admin>, resources: &Arc<Resources>) -> Router {
     let state = (Arc::clone(admin), Arc::clone(resources));
-    let deliveries = get(boxed(&state, attempts::list)).post(boxed(&state, attempts::repeat));
     Router::new()
-        .route("/api/v1/webhook-status/{*name}", get(boxed(&state, status)))
-        .route("/api/v1/webhook-deliveries/{*name}", deliveries)
+        .serve(calls::WEBHOOK_STATUS, &state, status)
+        .serve(calls::WEBHOOK_DELIVERIES, &state, attempts::list)
+        .serve(calls::REPEAT_DELIVERY, &state, attempts::repeat)
         .with_state(())
 }
 

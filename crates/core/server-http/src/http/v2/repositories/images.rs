@@ -11,11 +11,11 @@ use std::sync::Arc;
 
 use axum::extract::rejection::JsonRejection;
 use axum::extract::{Path, State};
-use axum::routing::{delete, post};
 use axum::{Extension, Json, Router};
 use gossamer_events::{Sequence, is_marks_of_images};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Principal};
+use gossamer_server_api::api::calls;
 use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::admission::guards::Through;
 use gossamer_server_gateway::gateway::Gateway;
@@ -25,7 +25,7 @@ use tokio::sync::Semaphore;
 
 use self::plan::{Counts, Plan};
 use super::call_of;
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 use crate::http::v2::error::Failure;
 use crate::http::v2::guards::{pushes, snapshots};
@@ -54,9 +54,9 @@ struct Promotion {
 pub(in crate::http) fn router(v2: V2, gateway: &Arc<Gateway>) -> Router {
     let images = Images { shared: Shared::from(v2), gateway: Arc::clone(gateway) };
     Router::new()
-        .route("/api/v1/images/promote", post(boxed(&images, promote)))
-        .route("/api/v1/images/snapshots", post(boxed(&images, take_snapshot)))
-        .route("/api/v1/images/snapshots/{*name}", delete(boxed(&images, delete_snapshot)))
+        .serve(calls::PROMOTE_IMAGES, &images, promote)
+        .serve(calls::SNAPSHOT_IMAGES, &images, take_snapshot)
+        .serve(calls::DELETE_IMAGE_SNAPSHOT, &images, delete_snapshot)
         .with_state(())
 }
 

@@ -32,7 +32,7 @@ pub(super) struct Reader<'a> {
     _turn: SemaphorePermit<'static>,
 }
 
-pub(crate) async fn turn(principal: &Principal) -> Result<SemaphorePermit<'static>, Problem> {
+pub async fn turn(principal: &Principal) -> Result<SemaphorePermit<'static>, Problem> {
     let turns = if principal.is_anonymous() { &OF_VISITORS } else { &OF_USERS };
     let turn = timeout(TIME_MAX, turns.acquire()).await.ok().and_then(Result::ok);
     turn.ok_or_else(|| {

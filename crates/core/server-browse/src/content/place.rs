@@ -16,22 +16,22 @@ const OWN_PARTS: &str = "gossamer.";
 const UPSTREAM_DIGITS: usize = 16;
 
 #[derive(Clone)]
-pub(crate) struct Place {
-    pub(crate) stored: RepositoryName,
-    pub(crate) repository: String,
-    pub(crate) plugin: Option<String>,
-    pub(crate) presentation: Option<Arc<Presentation>>,
+pub struct Place {
+    pub stored: RepositoryName,
+    pub repository: String,
+    pub plugin: Option<String>,
+    pub presentation: Option<Arc<Presentation>>,
 }
 
 impl Place {
-    pub(crate) fn of(gateway: &Gateway, stored: RepositoryName) -> Self {
+    pub fn of(gateway: &Gateway, stored: RepositoryName) -> Self {
         let plugin = gateway.directory.snapshot().plugin_of_path(&stored).map(|plugin| plugin.to_string());
         let presentation = plugin.as_deref().and_then(|plugin| gateway.presentation(plugin));
         Self { repository: repository_of(gateway, &stored).to_owned(), stored, plugin, presentation }
     }
 
     /// Empty if the repository has no parts.
-    pub(crate) fn part(&self) -> &str {
+    pub fn part(&self) -> &str {
         self.stored.as_str().get(self.repository.len() + 1..).unwrap_or_default()
     }
 
@@ -43,7 +43,7 @@ impl Place {
     }
 
     /// False for indexes, settings and the like.
-    pub(crate) fn is_content(&self) -> bool {
+    pub fn is_content(&self) -> bool {
         !self.is_internal()
             && !self.part().starts_with(OWN_PARTS)
             && self.presentation.as_ref().is_none_or(|presentation| presentation.shows_part(self.part()))
@@ -53,7 +53,7 @@ impl Place {
         self.presentation.as_ref().is_none_or(|presentation| presentation.shows_name(name))
     }
 
-    pub(crate) fn is_fetched(&self) -> bool {
+    pub fn is_fetched(&self) -> bool {
         self.presentation.as_ref().is_some_and(|it| it.actions.is_fetched(self.stored.as_str()))
     }
 
@@ -64,7 +64,7 @@ impl Place {
     }
 
     /// Without the directory that keeps the files of one upstream apart from those of the next.
-    pub(crate) fn file_name<'a>(&self, name: &'a str) -> &'a str {
+    pub fn file_name<'a>(&self, name: &'a str) -> &'a str {
         let is_hash =
             |text: &str| text.len() == UPSTREAM_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         name.split_once('/')
@@ -93,12 +93,12 @@ pub(super) fn repository_of<'a>(gateway: &Gateway, stored: &'a RepositoryName) -
 
 /// Visitors need no `list` under the shipped policy, whose rules cannot give it to them for only some repositories.
 /// The holder of a token without that right may browse as they do.
-pub(crate) async fn is_browsable(access: &Access, principal: &Principal) -> bool {
+pub async fn is_browsable(access: &Access, principal: &Principal) -> bool {
     let admits_visitors = access.is_partly_public() && !access.has_own_policy();
     admits_visitors || access.may_everywhere(principal, Action::List).await
 }
 
-pub(crate) async fn may_browse(gateway: &Gateway, principal: &Principal) -> Result<(), Problem> {
+pub async fn may_browse(gateway: &Gateway, principal: &Principal) -> Result<(), Problem> {
     if is_browsable(&gateway.access, principal).await {
         return Ok(());
     }
@@ -106,11 +106,11 @@ pub(crate) async fn may_browse(gateway: &Gateway, principal: &Principal) -> Resu
 }
 
 /// A user's name is half of their login, and often their mail address. So visitors see none.
-pub(crate) async fn sees_users(gateway: &Gateway, principal: &Principal) -> bool {
+pub async fn sees_users(gateway: &Gateway, principal: &Principal) -> bool {
     !principal.is_anonymous() || gateway.access.may_everywhere(principal, Action::Administer).await
 }
 
 /// The beginning that the repositories of all plugins have is no part of what people call them.
-pub(crate) fn shown_name(repository: &str) -> &str {
+pub fn shown_name(repository: &str) -> &str {
     repository.strip_prefix("artifacts/").filter(|rest| !rest.is_empty()).unwrap_or(repository)
 }

@@ -83,7 +83,7 @@ pub(super) async fn members(reader: &mut Reader<'_>, group: &RepositoryName) -> 
     Ok(found)
 }
 
-pub(crate) async fn serving(
+pub async fn serving(
     gateway: &Gateway,
     principal: &Principal,
     layout: Option<&Layout>,

@@ -8,7 +8,7 @@ use crate::content::Place;
 
 /// In the order of matches that are equally good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+pub enum Kind {
     Repository,
     Package,
     Version,
@@ -79,7 +79,7 @@ impl Kind {
     const ALL: [Self; 6] =
         [Self::Repository, Self::Package, Self::Version, Self::Tag, Self::File, Self::Manifest];
 
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let known = Self::ALL.into_iter().find(|kind| kind.as_str() == text);
         known.ok_or_else(|| format!("kind: it must be one of {}", Self::ALL.map(Self::as_str).join(", ")))
     }

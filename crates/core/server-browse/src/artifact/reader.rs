@@ -19,7 +19,7 @@ use http::{Method, StatusCode};
 
 use crate::content::{Place, sees_users, timestamp};
 
-pub(crate) struct Reader<'a> {
+pub struct Reader<'a> {
     pub(super) registry: &'a Registry,
     pub(super) place: Place,
     pub(super) head: &'a Parts,
@@ -49,7 +49,7 @@ pub(super) enum Purpose {
 
 impl<'a> Reader<'a> {
     /// The right comes first, so that the answer does not tell what exists.
-    pub(crate) async fn open(
+    pub async fn open(
         gateway: &'a Gateway,
         principal: &'a Principal,
         head: &'a Parts,

@@ -9,8 +9,9 @@ use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
 
+use super::groups::Member;
 use super::list::{Grouping, List, subdirectory};
-use super::order::{DESCRIBED_PAGE, LONG_PAGE, Paging};
+use super::order::{DESCRIBED_PAGE, Filter, LONG_PAGE, Paging, Sort};
 use super::parts::Reader;
 use super::place::{Place, sees_users};
 use super::{failed, groups, tags};
@@ -19,17 +20,27 @@ use super::{failed, groups, tags};
 const COUNTED_MAX: usize = 50_000;
 
 /// What a list has.
-pub(crate) enum View {
+pub enum View {
     Tags {
         of_attachments: bool,
     },
     Untagged,
     Files(Grouping),
-    /// The packages of a group and of its members.
-    Members,
+    /// The files of a group and of its members.
+    Members(Grouping),
 }
 
-pub(crate) async fn list(
+impl View {
+    /// None for the views of images.
+    pub fn grouping(&self) -> Option<&Grouping> {
+        match self {
+            Self::Files(grouping) | Self::Members(grouping) => Some(grouping),
+            Self::Tags { .. } | Self::Untagged => None,
+        }
+    }
+}
+
+pub async fn list(
     gateway: &Gateway,
     principal: &Principal,
     repository: &RepositoryName,
@@ -38,30 +49,19 @@ pub(crate) async fn list(
 ) -> Result<api::ContentEntries, Problem> {
     let mut list = List::new(filter, sort, offset);
     if let Some(after) = after {
-        list = list.after(after, if matches!(view, View::Files(_)) { LONG_PAGE } else { DESCRIBED_PAGE });
+        list = list.after(after, if view.grouping().is_some() { LONG_PAGE } else { DESCRIBED_PAGE });
     }
     let mut reader = Reader::begin(gateway, principal).await?;
-    let package = match view {
-        View::Files(Grouping::Versions { package } | Grouping::Version { package, .. }) => {
-            Some(package.as_str())
-        }
-        View::Files(_) | View::Members | View::Tags { .. } | View::Untagged => None,
-    };
-    let (_, parts) = reader.parts(repository, package).await?;
-    if matches!(view, View::Members) {
-        read_members(&mut reader, repository, &mut list).await?;
+    let (_, parts) = reader.parts(repository, view.grouping().and_then(Grouping::package)).await?;
+    if let View::Members(grouping) = view {
+        read_members(&mut reader, repository, grouping, &mut list).await?;
     }
     for part in parts.iter().filter(|part| part.is_content()) {
         match view {
-            View::Members => {}
+            View::Members(_) => {}
             View::Tags { of_attachments } => read_tags(&mut reader, part, *of_attachments, &mut list).await?,
             View::Untagged => read_untagged(&mut reader, part, &mut list).await?,
-            View::Files(grouping @ (Grouping::Directory(_) | Grouping::File(_))) if part.is_fetched() => {
-                for root in roots(&mut reader, part).await? {
-                    read_files(&mut reader, part, &root, grouping, &mut list).await?;
-                }
-            }
-            View::Files(grouping) => read_files(&mut reader, part, "", grouping, &mut list).await?,
+            View::Files(grouping) => read_part(&mut reader, part, grouping, &mut list).await?,
         }
     }
     list.is_partial |= reader.is_partial;
@@ -82,19 +82,55 @@ pub(crate) async fn list(
 async fn read_members(
     reader: &mut Reader<'_>,
     group: &RepositoryName,
+    grouping: &Grouping,
     list: &mut List,
 ) -> Result<(), Problem> {
+    let package = grouping.package();
     let mut parts = Vec::new();
     for member in groups::members(reader, group).await? {
         let rows = reader.candidates(member.repository.as_str()).await?;
-        let visible = reader.visible(rows, member.repository.as_str(), None).await;
+        let visible = reader.visible(rows, member.repository.as_str(), package).await;
         parts.extend(visible.into_iter().filter(Place::is_content).map(|part| (part, member.clone())));
     }
+    // A group asks no upstream for a package that a member has published.
+    if let Some(package) = package
+        && is_published(reader, &parts, package).await?
+    {
+        parts.retain(|(part, _)| !part.is_fetched());
+    }
     for (part, member) in parts {
-        list.adds_member = Some(member);
-        read_files(reader, &part, "", &Grouping::Packages, list).await?;
+        list.begin_member(member);
+        read_part(reader, &part, grouping, list).await?;
     }
     list.others = 0;
+    Ok(())
+}
+
+async fn is_published(
+    reader: &mut Reader<'_>,
+    parts: &[(Place, Member)],
+    package: &str,
+) -> Result<bool, Problem> {
+    let mut versions = List::new(Filter::new(None), Sort::Name, 0);
+    let grouping = Grouping::Versions { package: package.to_owned() };
+    for (part, _) in parts.iter().filter(|(part, member)| !part.is_fetched() && member.supplies(package)) {
+        read_part(reader, part, &grouping, &mut versions).await?;
+    }
+    Ok(versions.page().total > 0)
+}
+
+async fn read_part(
+    reader: &mut Reader<'_>,
+    part: &Place,
+    grouping: &Grouping,
+    list: &mut List,
+) -> Result<(), Problem> {
+    if !(part.is_fetched() && matches!(grouping, Grouping::Directory(_) | Grouping::File(_))) {
+        return read_files(reader, part, "", grouping, list).await;
+    }
+    for root in roots(reader, part).await? {
+        read_files(reader, part, &root, grouping, list).await?;
+    }
     Ok(())
 }
 

@@ -11,21 +11,21 @@ use super::{Place, timestamp};
 
 /// What comes back together.
 #[derive(Clone, Debug)]
-pub(crate) struct Named {
-    pub(crate) stored: RepositoryName,
-    pub(crate) name: String,
+pub struct Named {
+    pub stored: RepositoryName,
+    pub name: String,
     is_fetched: bool,
     release: Option<(String, String)>,
     /// The latest first. A name can have been deleted several times.
-    pub(crate) rows: Vec<Deleted>,
+    pub rows: Vec<Deleted>,
     /// What went with it and has a name of its own: the other tags of an image, or a version's tags such as `latest`.
-    pub(crate) companions: Vec<Deleted>,
+    pub companions: Vec<Deleted>,
     /// The same for the earlier deletions. An undo leaves them, and a drop takes them.
     earlier_companions: Vec<Deleted>,
 }
 
 /// Leaves out the files that the repository's page leaves out too, unless they went with a version.
-pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
+pub fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
     rows.sort_by_key(|row| std::cmp::Reverse(row.at));
     let is_image = place.stored.plugin().is_none();
     let mut all = BTreeMap::<_, Named>::new();
@@ -78,7 +78,7 @@ pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
 
 /// Leaves what an undo of these names brings back, of those that they match, the latest first. A pattern never puts an
 /// overwritten file in the place of a newer one, and a name stands for what it has lost last.
-pub(crate) fn to_undo(mut matching: Vec<Named>, names: &[String]) -> Vec<Named> {
+pub fn to_undo(mut matching: Vec<Named>, names: &[String]) -> Vec<Named> {
     let is_given = |name: &str| names.iter().any(|given| given == name);
     let mut seen = BTreeSet::new();
     matching.retain(|named| {
@@ -94,7 +94,7 @@ pub(crate) fn to_undo(mut matching: Vec<Named>, names: &[String]) -> Vec<Named> 
 
 impl Named {
     /// The package and its version, unless it has come from an upstream.
-    pub(crate) fn own_release(&self) -> Option<(&str, &str)> {
+    pub fn own_release(&self) -> Option<(&str, &str)> {
         let (package, version) = self.release.as_ref()?;
         (!self.is_fetched).then_some((package, version))
     }
@@ -104,7 +104,7 @@ impl Named {
     }
 
     /// None unless the pattern means it. A digest means one image, also one that lost the name earlier.
-    pub(crate) fn narrowed(&self, pattern: &str) -> Option<Self> {
+    pub fn narrowed(&self, pattern: &str) -> Option<Self> {
         let has_digest = |row: &&Deleted| self.stored.plugin().is_none() && row.digest.to_string() == pattern;
         let (rows, companions) = match self.rows.iter().find(has_digest) {
             Some(row) if row.is_taken || self.rows.first() != Some(row) => {
@@ -147,7 +147,7 @@ impl Named {
     }
 
     /// The latest deletion of each tag.
-    pub(crate) fn latest(&self) -> Vec<&Deleted> {
+    pub fn latest(&self) -> Vec<&Deleted> {
         let mut by_tag = BTreeMap::new();
         for row in &self.rows {
             by_tag.entry(&row.tag).or_insert(row);
@@ -156,19 +156,19 @@ impl Named {
     }
 
     /// What an undo needs, and what it also brings back if the name is free.
-    pub(crate) fn references(&self) -> [Vec<(Digest, Option<Tag>)>; 2] {
+    pub fn references(&self) -> [Vec<(Digest, Option<Tag>)>; 2] {
         let reference = |row: &Deleted| (row.digest, row.tag.clone());
         [self.latest().into_iter().map(reference).collect(), self.companions.iter().map(reference).collect()]
     }
 
     /// What a drop takes: every deletion of the name, and what went with any of them.
-    pub(crate) fn all_references(&self) -> [Vec<(Digest, Option<Tag>)>; 2] {
+    pub fn all_references(&self) -> [Vec<(Digest, Option<Tag>)>; 2] {
         let reference = |row: &Deleted| (row.digest, row.tag.clone());
         let companions = self.companions.iter().chain(&self.earlier_companions);
         [self.rows.iter().map(reference).collect(), companions.map(reference).collect()]
     }
 
-    pub(crate) fn shown(&self) -> Option<api::Deletion> {
+    pub fn shown(&self) -> Option<api::Deletion> {
         let first = self.rows.first()?;
         let deletion = Fields::<api::Deletion> {
             name: self.name.clone(),

@@ -23,14 +23,14 @@ use time::OffsetDateTime;
 use tokio::time::timeout;
 
 use crate::content::{Place, failed, timestamp, turn};
-pub(crate) use reader::Reader;
+pub use reader::Reader;
 
 const TIME_MAX: Duration = Duration::from_secs(30);
 const TAGS_MAX: usize = 1_000;
 const INDEXES_MAX: usize = 16;
 
 /// `name` chooses one of the files of the manifest.
-pub(crate) async fn details(
+pub async fn details(
     reader: Reader<'_>,
     reference: Reference,
     name: Option<&str>,
@@ -43,7 +43,7 @@ pub(crate) async fn details(
 }
 
 /// The blob, if the user may have its content.
-pub(crate) async fn blob(reader: &Reader<'_>, digest: &Digest) -> Result<Blob, Problem> {
+pub async fn blob(reader: &Reader<'_>, digest: &Digest) -> Result<Blob, Problem> {
     // First, so that the answer does not tell what exists.
     reader.require_old_enough(digest).await?;
     let blob = reader.registry.blob(reader.name(), digest).await.map_err(|error| unread(&error))?;
@@ -152,7 +152,7 @@ async fn indexes(reader: &mut Reader<'_>, digest: Digest) -> Result<Vec<Digest>,
 }
 
 /// What a client is told of an error of the registry.
-pub(crate) fn unread(error: &Error) -> Problem {
+pub fn unread(error: &Error) -> Problem {
     if matches!(error, Error::ManifestUnknown(_) | Error::BlobUnknown(_)) {
         return Problem::new(StatusCode::NOT_FOUND, "the repository has no such artifact");
     }

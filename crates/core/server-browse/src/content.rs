@@ -1,16 +1,16 @@
 //! Lists repositories as their users name them, and what they contain, for everybody within their rights.
 
-pub(crate) mod deleted;
-pub(crate) mod entries;
-pub(crate) mod groups;
+pub mod deleted;
+pub mod entries;
+pub mod groups;
 mod list;
-pub(crate) mod name;
+pub mod name;
 mod order;
 mod parts;
 mod place;
 pub(crate) mod platforms;
-pub(crate) mod repositories;
-pub(crate) mod source;
+pub mod repositories;
+pub mod source;
 mod tags;
 #[cfg(test)]
 mod tests;
@@ -20,13 +20,13 @@ use gossamer_registry::Error;
 use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
 
-pub(crate) use list::{Grouping, REACHED_MAX, timestamp};
-pub(crate) use order::{Filter, Paging, Sort};
-pub(crate) use parts::turn;
-pub(crate) use place::{Place, is_browsable, may_browse, sees_users, shown_name};
+pub use list::{Grouping, REACHED_MAX, timestamp};
+pub use order::{Filter, Paging, Sort};
+pub use parts::turn;
+pub use place::{Place, is_browsable, may_browse, sees_users, shown_name};
 
 /// What a client is told of an error of the registry. The cause is logged here.
-pub(crate) fn failed(error: &Error) -> Problem {
+pub fn failed(error: &Error) -> Problem {
     if matches!(error, Error::NameUnknown(_)) {
         return Problem::new(StatusCode::NOT_FOUND, "there is no such repository")
             .with_code(Code::UnknownRepository);

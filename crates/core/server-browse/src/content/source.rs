@@ -11,10 +11,10 @@ use gossamer_settings::images::Layout;
 use serde_json::Value;
 
 /// The words for where content comes from.
-pub(crate) const ALL: [&str; 5] = ["own", "cache", "mirror", "group", "snapshot"];
+pub const ALL: [&str; 5] = ["own", "cache", "mirror", "group", "snapshot"];
 
 /// The caches and the groups of images.
-pub(crate) type Prefixes<'a> = (Option<&'a Caches>, Option<&'a Layout>);
+pub type Prefixes<'a> = (Option<&'a Caches>, Option<&'a Layout>);
 
 /// None if that cannot be read. `may_exist` spares the catalog the questions about names that it does not have.
 pub(super) async fn of(

@@ -29,8 +29,8 @@ use tokio_util::sync::CancellationToken;
 use crate::content::failed;
 use found::Found;
 use index::Index;
-pub(crate) use items::Kind;
-pub(crate) use words::Query;
+pub use items::Kind;
+pub use words::Query;
 
 /// How long a search waits for those before it.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 
 /// The search of one core, with its index. One search runs at a time.
 pub struct Search {
-    pub(crate) gateway: Arc<Gateway>,
+    pub gateway: Arc<Gateway>,
     index: Mutex<Index>,
     /// Visitors queue here first, so that a user waits for at most one of them.
     visitors: Mutex<()>,
@@ -53,7 +53,7 @@ impl Search {
     }
 
     /// The best matches that `principal` may pull, of one kind or of all.
-    pub(crate) async fn find(
+    pub async fn find(
         &self,
         principal: &Principal,
         query: &Query,

@@ -28,7 +28,7 @@ pub(super) struct Word {
     needles: [Needle; 5],
 }
 
-pub(crate) struct Query {
+pub struct Query {
     /// Without a digest that is given with its algorithm.
     pub(super) words: Vec<Word>,
     pub(super) digest: Option<DigestPrefix>,
@@ -127,7 +127,7 @@ impl Word {
 // === impl Query ===
 
 impl Query {
-    pub(crate) fn parse(typed: &str, own_host: Option<&str>) -> Result<Self, String> {
+    pub fn parse(typed: &str, own_host: Option<&str>) -> Result<Self, String> {
         if typed.len() > BYTES_MAX {
             return Err(format!("a search can have at most {BYTES_MAX} bytes"));
         }

@@ -16,7 +16,7 @@ pub(super) const LONG_PAGE: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Sort {
+pub enum Sort {
     #[default]
     Newest,
     Oldest,
@@ -27,15 +27,15 @@ pub(crate) enum Sort {
 }
 
 /// Words that a name must all contain, in any case.
-pub(crate) struct Filter(Vec<String>);
+pub struct Filter(Vec<String>);
 
 /// Which page of a list is wanted.
-pub(crate) struct Paging {
-    pub(crate) filter: Filter,
-    pub(crate) sort: Sort,
-    pub(crate) offset: usize,
+pub struct Paging {
+    pub filter: Filter,
+    pub sort: Sort,
+    pub offset: usize,
     /// In place of an offset, the last name of the page before. It is empty for the first page.
-    pub(crate) after: Option<String>,
+    pub after: Option<String>,
 }
 
 impl Sort {
@@ -59,7 +59,7 @@ impl Sort {
 }
 
 impl Filter {
-    pub(crate) fn new(words: Option<&str>) -> Self {
+    pub fn new(words: Option<&str>) -> Self {
         let mut words: Vec<_> = words.unwrap_or_default().split_whitespace().map(folded).collect();
         words.sort();
         words.dedup();

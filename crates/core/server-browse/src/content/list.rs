@@ -11,7 +11,7 @@ use super::groups::Member;
 use super::order::{Filter, PAGE, Sort};
 
 /// Pages reach so many entries.
-pub(crate) const REACHED_MAX: usize = 10_000;
+pub const REACHED_MAX: usize = 10_000;
 /// The memory for groups, and what a group or one of its versions takes besides its name.
 const GROUPED_BYTES_MAX: usize = 64 << 20;
 const GROUP_BYTES: usize = 700;
@@ -19,7 +19,7 @@ const VERSION_BYTES: usize = 48;
 
 /// Which files a list has, and how it groups them.
 #[derive(Clone, Debug)]
-pub(crate) enum Grouping {
+pub enum Grouping {
     /// Empty, or with a slash at its end.
     Directory(String),
     /// The files that have exactly this path.
@@ -58,8 +58,8 @@ pub(super) struct List {
     grouped_bytes: usize,
     /// Whether the files that are being added are an upstream's.
     pub(super) adds_fetched: bool,
-    /// The member of a group whose files are being added. A package stays with the first that has it.
-    pub(super) adds_member: Option<Member>,
+    /// The member of a group whose files are being added.
+    adds_member: Option<Member>,
     pub(super) others: usize,
     pub(super) is_partial: bool,
 }
@@ -69,8 +69,18 @@ pub(super) fn subdirectory<'a>(directory: &str, name: &'a str) -> Option<&'a str
     name.get(..=directory.len() + name.strip_prefix(directory)?.find('/')?)
 }
 
-pub(crate) fn timestamp(time: OffsetDateTime) -> Option<String> {
+pub fn timestamp(time: OffsetDateTime) -> Option<String> {
     time.format(&Rfc3339).ok()
+}
+
+impl Grouping {
+    /// The package whose versions or files are listed.
+    pub(super) fn package(&self) -> Option<&str> {
+        match self {
+            Self::Versions { package } | Self::Version { package, .. } => Some(package),
+            Self::Directory(_) | Self::File(_) | Self::Packages => None,
+        }
+    }
 }
 
 impl Entry {
@@ -108,6 +118,12 @@ impl List {
         Self { after: Some(name), length, ..self }
     }
 
+    /// The files that are added from now on are those of this member of a group.
+    pub(super) fn begin_member(&mut self, member: Member) {
+        self.settle_empty("");
+        self.adds_member = Some(member);
+    }
+
     pub(super) fn add_tag(&mut self, stored: &str, row: &TagRow) {
         if self.filter.admits(row.tag.as_str()) {
             let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("tag", row.tag.as_str()) };
@@ -127,6 +143,10 @@ impl List {
 
     /// The files of each part come in the order of their names.
     pub(super) fn add_file(&mut self, grouping: &Grouping, stored: &str, row: &FileRow) {
+        let name = row.package.as_ref().unwrap_or(&row.name);
+        if self.adds_member.as_ref().is_some_and(|member| !member.supplies(name)) {
+            return;
+        }
         match (grouping, row.package.as_ref().zip(row.version.as_ref())) {
             (Grouping::Directory(directory), _) => {
                 let below = subdirectory(directory, &row.name);
@@ -163,7 +183,7 @@ impl List {
 
     /// Not all files of this directory are added.
     pub(super) fn mark_partial(&mut self, directory: &str) {
-        if let Some(group) = self.groups.get_mut(directory) {
+        if let Some(group) = self.groups.get_mut(&self.key_of(directory)) {
             group.shown.is_partial = true;
         }
     }
@@ -203,6 +223,7 @@ impl List {
         let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("file", &row.name) };
         entry.shown.bytes = row.bytes;
         entry.shown.is_fetched = self.adds_fetched;
+        entry.shown.member = self.adds_member.as_ref().map(|member| member.repository.to_string());
         self.keep(entry, stored, Some(&row.tag));
     }
 
@@ -216,18 +237,22 @@ impl List {
         }
     }
 
+    /// Only the format knows which member answers for a name, so each member has an entry of its own.
+    fn key_of(&self, name: &str) -> String {
+        match &self.adds_member {
+            Some(member) => format!("{name} {}", member.repository),
+            None => name.to_owned(),
+        }
+    }
+
     /// With a version, the group counts versions instead of files.
     fn group(&mut self, kind: &str, name: &str, row: &FileRow, version: Option<&String>) {
         if self.grouped_bytes > GROUPED_BYTES_MAX {
             self.is_partial = true;
             return;
         }
-        if self.adds_member.as_ref().is_some_and(|member| !member.supplies(name)) {
-            return;
-        }
         let member = self.adds_member.as_ref().map(|member| member.repository.as_str());
-        // Only the format knows which member answers for a name, so each member's package has an entry.
-        let key = member.map_or_else(|| name.to_owned(), |member| format!("{name} {member}"));
+        let key = self.key_of(name);
         let key_bytes = key.len();
         let group = self.groups.entry(key).or_insert_with(|| {
             self.grouped_bytes += GROUP_BYTES + 2 * key_bytes;
@@ -262,7 +287,15 @@ impl List {
                 (shown.count.is_none(), self.sort.key(&shown.name, *pushed, shown.bytes))
             });
         }
-        self.has_more |= self.single.len() > self.offset + self.length;
-        self.single.truncate(self.offset + self.length);
+        let mut end = self.offset + self.length;
+        // The next page begins after a name, so the entries of all members with the last name must be on this one.
+        if self.after.is_some() && self.adds_member.is_some() {
+            let name_at = |index: usize| self.single.get(index).map(|entry| &entry.shown.name);
+            while name_at(end).is_some() && name_at(end) == name_at(end - 1) {
+                end += 1;
+            }
+        }
+        self.has_more |= self.single.len() > end;
+        self.single.truncate(end);
     }
 }

@@ -31,14 +31,14 @@ const RIGHTS: [(&str, Action); 4] = [
 ];
 
 /// Which repositories a list has, besides what its filter says.
-pub(crate) struct Selection {
-    pub(crate) has_prefixes: bool,
-    pub(crate) source: Option<String>,
-    pub(crate) team: Option<String>,
-    pub(crate) group: Option<String>,
+pub struct Selection {
+    pub has_prefixes: bool,
+    pub source: Option<String>,
+    pub team: Option<String>,
+    pub group: Option<String>,
 }
 
-pub(crate) async fn list(
+pub async fn list(
     gateway: &Gateway,
     principal: &Principal,
     prefixes: Prefixes<'_>,
@@ -146,7 +146,7 @@ async fn teams_shown_to(gateway: &Gateway, principal: &Principal) -> Arc<TeamSha
 }
 
 /// `deletes` is `registry.deletes` of the configuration.
-pub(crate) async fn describe(
+pub async fn describe(
     gateway: &Gateway,
     principal: &Principal,
     prefixes: Prefixes<'_>,

@@ -29,7 +29,7 @@ const OF_IMAGES: [&str; 10] = [
 /// What is below `artifacts/` without a plugin has no settings, because a plugin of that name may come to own it.
 const WITHOUT_PLUGIN: [&str; 1] = ["list"];
 
-pub(crate) async fn resolve(
+pub async fn resolve(
     gateway: &Gateway,
     resources: &Resources,
     principal: &Principal,
