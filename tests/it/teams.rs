@@ -3,11 +3,13 @@
 mod applying;
 mod defaults;
 mod deleting;
+mod ended;
 mod exchange;
 mod guards;
 mod mirrors;
 mod namesakes;
 mod nested;
+mod patterns;
 mod repositories;
 mod sharing;
 mod upstreams;

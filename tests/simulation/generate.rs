@@ -5,7 +5,9 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
 use crate::model::{Model, Verdict};
-use crate::names::{Build, Form, Grant, Item, Kind, Package, Place, Repo, Role, Scope, Team, Version, Who};
+use crate::names::{
+    Build, Form, Grant, Item, Kind, Package, Pattern, Place, Repo, Role, Scope, Team, Version, Who,
+};
 use crate::step::{Change, Deleting, Keep, Operation, Setting, Step, Way};
 
 /// How many looks follow a step.
@@ -51,6 +53,11 @@ const ACTIONS: &[(u32, Draw)] = &[
     (10, |it, repo| {
         it.set(|it| Setting::Reader(repo, it.one(&[Who::Eve, Who::Visitor, Who::Robot]), it.chance(0.6)))
     }),
+    (8, |it, repo| {
+        let reader = it.one(&[Who::Eve, Who::Visitor, Who::Robot]);
+        it.set(|it| Setting::PatternReader(repo.0, it.one(Pattern::ALL), reader, it.chance(0.5)))
+    }),
+    (6, Generator::immutable_by_pattern),
     (5, |it, repo| it.set(|it| Setting::Upstream(repo.0, it.chance(0.8))).filter(|_| repo.0.has_upstream())),
     (10, Generator::include),
     (4, |it, repo| {
@@ -221,6 +228,13 @@ impl Generator {
         self.set(|it| Setting::Keep(scope, it.maybe(0.6, |_| rule)))
     }
 
+    fn immutable_by_pattern(&mut self, repo: Repo) -> Option<Step> {
+        if repo.0 != Kind::Image {
+            return None;
+        }
+        self.set(|it| Setting::PatternImmutable(it.one(Pattern::ALL), it.item(repo), it.chance(0.4)))
+    }
+
     fn block(&mut self, repo: Repo) -> Option<Step> {
         let setting = Setting::Block(self.scope(repo), repo.0, self.item(repo), self.chance(0.15));
         self.set(|_| setting).filter(|_| repo.0.has_blocks())
@@ -244,7 +258,11 @@ impl Generator {
     }
 
     fn scope(&mut self, repo: Repo) -> Scope {
-        if self.chance(0.25) { Scope::Team(repo.team()) } else { Scope::Repo(repo) }
+        match self.random.random_range(0..5) {
+            0 => Scope::Team(repo.team()),
+            1 => Scope::Pattern(repo.0, self.one(Pattern::ALL)),
+            _ => Scope::Repo(repo),
+        }
     }
 
     fn item(&mut self, repo: Repo) -> Item {
@@ -344,6 +362,10 @@ pub fn touched(step: Step) -> (Option<Repo>, Option<Item>) {
         ) => (Some(repo), None),
         Step::Set(_, Setting::Block(_, _, item, _)) => (None, Some(item)),
         Step::Set(_, Setting::Immutable(place, tag, _)) => (Some(Repo(Kind::Image, place)), Some(tag)),
+        Step::Set(_, Setting::PatternImmutable(pattern, tag, _)) => {
+            (Some(pattern.example(Kind::Image)), Some(tag))
+        }
+        Step::Set(_, Setting::PatternReader(kind, pattern, ..)) => (Some(pattern.example(kind)), None),
         Step::Set(_, Setting::Include(kind, ..)) => (Some(Repo(kind, Place::Group)), None),
         Step::Set(_, Setting::Upstream(kind, _)) => (Some(Repo(kind, Place::Shop)), None),
         Step::Operate(Operation::Offer(kind, item, _)) | Step::Set(_, Setting::Relist(kind, item, _)) => {

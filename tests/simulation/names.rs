@@ -50,6 +50,11 @@ words!(
 );
 
 words!(
+    /// A pattern for some repositories of one kind. Only the last one is not within the team `shop`.
+    Pattern { Beside = "beside", Below = "below", Wide = "wide", }
+);
+
+words!(
     /// One of the repositories that a kind has.
     Place {
         /// The only one that gets an upstream.
@@ -88,6 +93,7 @@ pub struct Blob {
 pub enum Scope {
     Team(Team),
     Repo(Repo),
+    Pattern(Kind, Pattern),
 }
 
 impl Kind {
@@ -199,17 +205,60 @@ impl Blob {
     }
 }
 
+impl Pattern {
+    pub fn text(self, kind: Kind) -> String {
+        match (kind, self) {
+            (Kind::Image, Self::Beside) => "shop/*".to_owned(),
+            (Kind::Image, Self::Below) => "shop/app/**".to_owned(),
+            (Kind::Image, Self::Wide) => "*/app".to_owned(),
+            (_, Self::Beside) => format!("{kind}/shop-*"),
+            (_, Self::Below) => format!("{kind}/shop/**"),
+            (_, Self::Wide) => format!("{kind}/*"),
+        }
+    }
+
+    /// Unlike an image, a format's repository is also covered by its name with `/**`.
+    fn places(self, kind: Kind) -> &'static [Place] {
+        match (kind, self) {
+            (Kind::Image, Self::Beside) => &[Place::Shop, Place::Prod, Place::Snapshot],
+            (Kind::Image, Self::Below) => &[Place::Nested],
+            (Kind::Image, Self::Wide) => &[Place::Shop, Place::Web, Place::Group],
+            (_, Self::Beside) => &[Place::Prod, Place::Snapshot],
+            (_, Self::Below) => &[Place::Shop, Place::Nested],
+            (_, Self::Wide) => &[Place::Shop, Place::Prod, Place::Snapshot, Place::Web, Place::Group],
+        }
+    }
+
+    /// One repository that it covers.
+    pub fn example(self, kind: Kind) -> Repo {
+        Repo(kind, self.places(kind)[0])
+    }
+
+    pub fn covers(self, kind: Kind, repo: Repo) -> bool {
+        repo.0 == kind && self.places(kind).contains(&repo.1)
+    }
+}
+
 impl Scope {
     /// The repository whose tags its blocks of images name.
     pub fn images(self) -> Repo {
         match self {
             Self::Repo(repo) => repo,
+            Self::Pattern(kind, pattern) => pattern.example(kind),
             Self::Team(Team::Shop) => Repo(Kind::Image, Place::Shop),
             Self::Team(Team::Web) => Repo(Kind::Image, Place::Web),
         }
     }
 
     pub fn covers(self, repo: Repo) -> bool {
-        self == Self::Repo(repo) || self == Self::Team(repo.team())
+        match self {
+            Self::Team(team) => team == repo.team(),
+            Self::Repo(own) => own == repo,
+            Self::Pattern(kind, pattern) => pattern.covers(kind, repo),
+        }
+    }
+
+    pub fn is_wide(self) -> bool {
+        !matches!(self, Self::Repo(_))
     }
 }

@@ -96,11 +96,16 @@ impl Game {
         if let Step::Operate(Operation::Offer(..)) = step {
             self.product.serve_offers(&self.model);
         }
-        if matches!(step, Step::Set(..) | Step::Operate(_) | Step::Change(_, _, Change::DeleteRepository)) {
+        if matches!(
+            step,
+            Step::Set(..)
+                | Step::Operate(_)
+                | Step::Change(_, _, Change::DeleteRepository | Change::DeleteSnapshot | Change::Undo(_))
+        ) {
             self.product.spread_settings().await;
         }
         let mut due =
-            if step == Step::Operate(Operation::Apply) { self.model.rules_of_teams() } else { Vec::new() };
+            if step == Step::Operate(Operation::Apply) { self.model.wide_rules() } else { Vec::new() };
         while let Some(step) = due.pop().or_else(|| self.model.hourly_clean_up()) {
             let answer = self.product.run_without_preview(step);
             compare_answer(Verdict::Accept, &answer).map_err(broken("a clean-up can be set again"))?;

@@ -4,7 +4,9 @@ use std::mem::discriminant;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{Build, Form, Grant, Item, Kind, Package, Place, Repo, Role, Scope, Team, Version, Who};
+use crate::names::{
+    Build, Form, Grant, Item, Kind, Package, Pattern, Place, Repo, Role, Scope, Team, Version, Who,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Step {
@@ -64,6 +66,7 @@ pub enum Setting {
     /// Each user can have one access rule.
     Rule(Who, Option<(Repo, Grant)>),
     Reader(Repo, Who, bool),
+    PatternReader(Kind, Pattern, Who, bool),
     Upstream(Kind, bool),
     Include(Kind, Place, bool),
     Keep(Scope, Option<Keep>),
@@ -72,6 +75,7 @@ pub enum Setting {
     Relist(Kind, Item, bool),
     /// One tag in a repository of images.
     Immutable(Place, Item, bool),
+    PatternImmutable(Pattern, Item, bool),
 }
 
 /// A rule of `repo keep`. Its times are [`Keep::HOURS`].
@@ -168,10 +172,12 @@ impl Setting {
                 Some(repo.0)
             }
             Self::Upstream(kind, _)
+            | Self::PatternReader(kind, ..)
+            | Self::Keep(Scope::Pattern(kind, _), _)
             | Self::Include(kind, ..)
             | Self::Block(_, kind, ..)
             | Self::Relist(kind, ..) => Some(kind),
-            Self::Immutable(..) => Some(Kind::Image),
+            Self::Immutable(..) | Self::PatternImmutable(..) => Some(Kind::Image),
             Self::Role(..) | Self::Quota(..) | Self::Rule(_, None) | Self::Keep(Scope::Team(_), _) => None,
         }
     }

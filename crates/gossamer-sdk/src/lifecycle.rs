@@ -94,6 +94,17 @@ pub struct Promoted<'a> {
     pub dry_run: bool,
 }
 
+/// What a repository serves besides its own packages.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Grouping {
+    NoGroup,
+    /// It has neither packages nor an upstream of its own.
+    OnlyMembers,
+    AlsoMembers,
+}
+
 /// What is particular to one format.
 pub trait Hosted: Send + Sync + 'static {
     type Layout: Layout;
@@ -223,6 +234,15 @@ pub trait Hosted: Send + Sync + 'static {
     #[doc(hidden)]
     fn refused_keys(&self) -> &'static [&'static str] {
         &["pre_releases", "unused_for", "protect", "only"]
+    }
+
+    /// Whether the repository serves the packages of others, which its clean-up does not reach.
+    #[doc(hidden)]
+    fn grouping(
+        &self,
+        _repository: &Repository<Self::Layout>,
+    ) -> impl Future<Output = Result<Grouping, ApiError>> + Send {
+        async { Ok(Grouping::NoGroup) }
     }
 
     /// Deletes old versions, if it takes more than to delete their manifests.

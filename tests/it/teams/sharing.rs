@@ -47,7 +47,7 @@ impl Person<'_> {
         index
     }
 
-    async fn publish(&self, repository: &str, name: &str) -> u16 {
+    pub(super) async fn publish(&self, repository: &str, name: &str) -> u16 {
         let body = npm_publish(name, "1.0.0", &npm_tarball(name, "1.0.0", repository));
         let request = self.request(Method::PUT, &format!("/artifacts/npm/{repository}/{name}"));
         request.json(&body).send().await.unwrap().status().as_u16()

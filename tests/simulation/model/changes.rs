@@ -78,9 +78,9 @@ impl Model {
             Change::Delete(item, how) => self.delete(repo, item, how),
             Change::Forget(package) => self.forget(repo, package),
             Change::DeleteImage { build, is_forever } => self.delete_image(repo, build, is_forever),
-            Change::DeleteRepository => {
+            Change::DeleteRepository | Change::DeleteSnapshot => {
                 self.empty(repo);
-                self.settings.reset(repo);
+                self.end_settings(repo);
             }
             Change::Purge(package) => {
                 self.at_mut(repo).delete(now, |file| file.is_fetched && file.item().0 == package);
@@ -89,7 +89,6 @@ impl Model {
             Change::Undo(item) => self.undo(repo, item),
             Change::Promote { from, item, .. } => self.promote([repo.beside(from), repo], item),
             Change::Snapshot { from } => self.snapshot(repo.beside(from), repo),
-            Change::DeleteSnapshot => self.empty(repo),
             Change::Restore { overwrites } => self.restore(repo, overwrites),
         }
     }

@@ -5,18 +5,28 @@ use std::collections::BTreeSet;
 
 use super::repository::{Artifact, Repository};
 use super::{Model, Time};
-use crate::names::{Build, Item, Kind, Repo, Scope, Who};
+use crate::names::{Build, Item, Kind, Pattern, Repo, Scope, Who};
 use crate::step::{Keep, Setting, Step};
 
 impl Model {
-    /// A repository's own rule comes before its team's.
+    /// A repository's own rule comes first, then that of a pattern within its team, its team's, and that of a wider pattern.
     pub(super) fn rule_of(&self, repo: Repo) -> Option<(Scope, Keep)> {
-        let rule = |scope| Some((scope, *self.settings.keep.get(&scope)?));
-        let rule = rule(Scope::Repo(repo)).or_else(|| rule(Scope::Team(repo.team())));
-        rule.filter(|_| self.at(repo).snapshot_of.is_none())
+        if self.at(repo).snapshot_of.is_some() {
+            return None;
+        }
+        let pattern = |pattern| Scope::Pattern(repo.0, pattern);
+        let order = [
+            Scope::Repo(repo),
+            pattern(Pattern::Beside),
+            pattern(Pattern::Below),
+            Scope::Team(repo.team()),
+            pattern(Pattern::Wide),
+        ];
+        let mut covering = order.into_iter().filter(|scope| scope.covers(repo));
+        covering.find_map(|scope| Some((scope, *self.settings.keep.get(&scope)?)))
     }
 
-    /// `repo keep` applies a rule at once. If it lifts a repository's own, that is the team's.
+    /// `repo keep` applies a rule at once. If it lifts a repository's own, that is the inherited one.
     pub(super) fn apply_rule(&mut self, scope: Scope) {
         for repo in self.repos() {
             if self.rule_of(repo).is_some_and(|(source, _)| source == scope || scope == Scope::Repo(repo)) {

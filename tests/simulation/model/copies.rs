@@ -149,8 +149,13 @@ impl Model {
             skip_if(self.rule_of(repo).is_some() && repo.0 != Kind::Image)?;
             let had_immutable = settings.immutable.iter().any(|(other, _)| *other == repo);
             skip_if(had_immutable && !self.settings.immutable.iter().any(|(other, _)| *other == repo))?;
-            // Such a restore brings the content, and fails because it leaves the guard out.
+            let mut lifted = settings.pattern_immutable.difference(&self.settings.pattern_immutable);
+            skip_if(lifted.any(|(pattern, _)| pattern.covers(Kind::Image, repo)))?;
+            // A deleted repository gets its guard back, and the model cannot tell it from an empty one.
             let mut lifted = settings.blocks.difference(&self.settings.blocks);
+            let has_lost_block = lifted.clone().any(|(scope, ..)| *scope == Scope::Repo(repo));
+            skip_if(has_lost_block && self.at(repo).live.is_empty())?;
+            // Such a restore brings the content, and fails because it leaves the guard out.
             skip_if(overwrites && lifted.any(|(scope, ..)| scope.covers(repo)))?;
             let (then, now) = (&repositories[&repo], self.at(repo));
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;

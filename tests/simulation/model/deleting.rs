@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::repository::{Artifact, Deletion};
 use super::rights::Right;
 use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
-use crate::names::{Build, Item, Kind, Package, Repo, Who};
+use crate::names::{Build, Item, Kind, Package, Repo, Scope, Who};
 use crate::step::Deleting;
 
 /// What an undo of one name would bring back.
@@ -123,6 +123,13 @@ impl Model {
 
     pub(super) fn judge_undo(&self, who: Who, repo: Repo, item: Item) -> Judgement {
         self.need(who, &[Right::Delete], repo)?;
+        let judgement = self.judge_return(who, repo, item);
+        // The guard comes back first, and so also with an undo that then fails.
+        skip_if(judgement != Ok(true) && !self.at(repo).ended_blocks.is_empty())?;
+        judgement
+    }
+
+    fn judge_return(&self, who: Who, repo: Repo, item: Item) -> Judgement {
         let returns = self.returns(repo, item);
         // An own file and a fetched one come back one after the other, so one may fail alone.
         skip_if(returns.len() > 1)?;
@@ -150,6 +157,10 @@ impl Model {
     pub(super) fn undo(&mut self, repo: Repo, item: Item) {
         let now = self.now;
         for Return { position, mut artifact, .. } in self.returns(repo, item) {
+            if self.at(repo).deleted[position].time <= self.at(repo).ended {
+                let ended = std::mem::take(&mut self.at_mut(repo).ended_blocks);
+                self.settings.blocks.extend(ended.into_iter().map(|item| (Scope::Repo(repo), repo.0, item)));
+            }
             let repository = self.at_mut(repo);
             // The image's other tags come back if they are free.
             let is_free = |name: &Item| repository.own(*name).is_none();

@@ -38,9 +38,9 @@ pub fn may_preview_without_rights(step: Step, verdict: Verdict) -> bool {
     matches!(step, Step::Set(_, Setting::Keep(..))) && verdict != Verdict::Accept
 }
 
-/// The same page: once a team's rule is saved, a format may apply it before the command comes to that repository.
+/// The same page: once the rule of a team or a pattern is saved, a format may apply it before the command comes to that repository.
 pub fn may_list_less_than_preview(step: Step) -> bool {
-    matches!(step, Step::Set(_, Setting::Keep(Scope::Team(_), _)))
+    matches!(step, Step::Set(_, Setting::Keep(Scope::Team(_) | Scope::Pattern(..), _)))
 }
 
 /// `reference/formats.md`, "Released names": the restore of one repository brings only the records that its files and

@@ -3,16 +3,18 @@
 use super::repository::Artifact;
 use super::rights::Right;
 use super::{Judgement, Model, Verdict, refuse_if, skip_if};
-use crate::names::{Build, Item, Kind, Place, Repo, Role, Scope, Team, Who};
+use crate::names::{Build, Item, Kind, Pattern, Place, Repo, Role, Scope, Team, Who};
 
 impl Model {
     pub(super) fn judge_immutable(&self, who: Who, repo: Repo, tag: Item, is_set: bool) -> Judgement {
-        skip_if(repo.1 == Place::Group || self.is_immutable(repo, tag) == is_set)?;
+        skip_if(repo.1 == Place::Group || self.settings.immutable.contains(&(repo, tag)) == is_set)?;
         self.need(who, &[Right::Configure, Right::Delete], repo).map(|()| true)
     }
 
     pub(super) fn is_immutable(&self, repo: Repo, tag: Item) -> bool {
+        let mut of_patterns = self.settings.pattern_immutable.iter();
         self.settings.immutable.contains(&(repo, tag))
+            || of_patterns.any(|(pattern, its)| *its == tag && pattern.covers(Kind::Image, repo))
     }
 
     pub(super) fn has_immutable_tag(&self, repo: Repo, image: &Artifact) -> bool {
@@ -31,6 +33,10 @@ impl Model {
         skip_if(self.settings.members.contains(&member) == is_set)?;
         refuse_if(!self.has_role(who, Team::Web, Role::Maintainer), "the role is too low")?;
         let may_read_all = self.has_role(who, member.team(), Role::Reader);
+        // The readers of `shop/*` may pull any name directly below the prefix, which is all that the registry asks.
+        let mut readers = self.settings.pattern_readers.iter();
+        let is_shared = readers.any(|(kind, pattern, _)| (*kind, *pattern) == (Kind::Image, Pattern::Beside));
+        skip_if(is_shared && !may_read_all)?;
         refuse_if(is_set && !may_read_all, "a right is missing")?;
         skip_if(!may_read_all)?;
         Ok(true)

@@ -2,12 +2,24 @@
 
 use super::settings::assign;
 use super::{Judgement, Model, Upstream, skip_if};
-use crate::names::{Item, Kind, Scope, Team, Who};
+use crate::names::{Item, Kind, Place, Repo, Scope, Team, Who};
 use crate::step::{Operation, Setting, Step};
 
 impl Model {
     pub(super) fn judge_operation(&self, operation: Operation) -> Judgement {
         skip_if(operation == Operation::Apply && self.exported.is_none())?;
+        if operation == Operation::Apply
+            && let Some(exported) = &self.exported
+        {
+            let ends_wide_rule =
+                self.settings.keep.keys().any(|it| it.is_wide() && !exported.keep.contains_key(it));
+            skip_if(ends_wide_rule && self.settings.has_several_wide_rules())?;
+            for (scope, rule) in &exported.keep {
+                if let Scope::Repo(group @ Repo(_, Place::Group)) = *scope {
+                    skip_if(self.may_refuse_rule(group, Some(*rule)))?;
+                }
+            }
+        }
         skip_if(operation == Operation::Restore && self.backup.is_none())?;
         skip_if(operation == Operation::Outage(self.upstream.is_down))?;
         Ok(true)
@@ -55,11 +67,12 @@ impl Model {
         }
     }
 
-    /// Formats learn of a team's rule from `apply` only within an hour, and at once from these steps.
-    pub fn rules_of_teams(&self) -> Vec<Step> {
+    /// Formats learn of the rule of a team or a pattern from `apply` only within an hour, and at once from these steps.
+    pub fn wide_rules(&self) -> Vec<Step> {
         let set =
             |scope| Step::Set(Who::Admin, Setting::Keep(scope, self.settings.keep.get(&scope).copied()));
-        Team::ALL.iter().map(|team| set(Scope::Team(*team))).collect()
+        let patterns = self.settings.keep.keys().copied().filter(|scope| matches!(scope, Scope::Pattern(..)));
+        Team::ALL.iter().map(|team| Scope::Team(*team)).chain(patterns).map(set).collect()
     }
 
     /// What the upstream of a kind has now.

@@ -23,6 +23,9 @@ pub struct Repository {
     pub(super) was_used: bool,
     /// When something was last brought back.
     pub(super) undone: Option<Time>,
+    /// The blocks that have ended with the repository, and when the last of them did.
+    pub(super) ended_blocks: BTreeSet<Item>,
+    pub(super) ended: Time,
     /// npm's tag `latest`.
     pub(super) latest: BTreeMap<Package, Version>,
     pub(super) snapshot_of: Option<Place>,
@@ -109,6 +112,8 @@ impl Repository {
             packages: BTreeSet::new(),
             was_used: false,
             undone: None,
+            ended_blocks: BTreeSet::new(),
+            ended: Time::default(),
             latest: BTreeMap::new(),
             snapshot_of: None,
             is_frozen_cache: false,

@@ -20,7 +20,7 @@ impl Model {
     pub(super) fn may(&self, who: Who, right: Right, repo: Repo) -> bool {
         let as_team = self.has_role(who, Team::Web, Role::Reader).then_some(Who::Robot);
         let mut principals = [who, Who::Visitor].into_iter().chain(as_team);
-        let is_reader = principals.any(|who| self.settings.readers.contains(&(repo, who)));
+        let is_reader = principals.any(|who| self.settings.is_reader(who, repo));
         let by_role = self.has_role(who, repo.team(), lowest_role(right));
         let by_rule = self.settings.rules.get(&who).is_some_and(|(named, grant)| {
             // In a rule, `npm/shop` stands for `artifacts/npm/shop/**`.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::rights::Right;
 use super::{Judgement, Model, Verdict, refuse_if, skip_if};
-use crate::names::{Build, Grant, Item, Kind, Place, Repo, Role, Scope, Team, Who};
+use crate::names::{Build, Grant, Item, Kind, Pattern, Place, Repo, Role, Scope, Team, Who};
 use crate::step::{Keep, Setting};
 
 #[derive(Clone, Debug, Default)]
@@ -13,6 +13,7 @@ pub(super) struct Settings {
     pub quotas: BTreeMap<Team, u8>,
     pub rules: BTreeMap<Who, (Repo, Grant)>,
     pub readers: BTreeSet<(Repo, Who)>,
+    pub pattern_readers: BTreeSet<(Kind, Pattern, Who)>,
     /// The kinds whose repository `Shop` has the upstream.
     pub upstreams: BTreeSet<Kind>,
     /// The members of the groups.
@@ -23,6 +24,7 @@ pub(super) struct Settings {
     pub blocked_images: BTreeSet<(Scope, Item, Build)>,
     pub relisted: BTreeSet<(Kind, Item)>,
     pub immutable: BTreeSet<(Repo, Item)>,
+    pub pattern_immutable: BTreeSet<(Pattern, Item)>,
 }
 
 impl Settings {
@@ -41,19 +43,34 @@ impl Settings {
             };
         }
         self.readers.retain(|reader| latest.readers.contains(reader));
+        self.pattern_readers.retain(|reader| latest.pattern_readers.contains(reader));
         self.blocked_images.retain(|(scope, tag, _)| !latest.blocks.contains(&(*scope, Kind::Image, *tag)));
         self.blocked_images.extend(&latest.blocked_images);
         self.blocks.extend(&latest.blocks);
     }
 
-    /// A guard outlasts its repository.
-    pub fn reset(&mut self, repo: Repo) {
+    pub fn is_reader(&self, who: Who, repo: Repo) -> bool {
+        let mut of_patterns = self.pattern_readers.iter();
+        self.readers.contains(&(repo, who))
+            || of_patterns.any(|(kind, pattern, reader)| *reader == who && pattern.covers(*kind, repo))
+    }
+
+    /// Whether the end of one of them may put a repository under another, which the registry refuses if that has content.
+    pub fn has_several_wide_rules(&self) -> bool {
+        self.keep.keys().filter(|scope| scope.is_wide()).count() > 1
+    }
+
+    /// Returns the versions that were blocked. Blocked images stay blocked.
+    pub fn reset(&mut self, repo: Repo) -> Vec<Item> {
         self.readers.retain(|(other, _)| *other != repo);
         self.keep.remove(&Scope::Repo(repo));
         self.immutable.retain(|(other, _)| *other != repo);
         self.upstreams.retain(|kind| Repo(*kind, Place::Shop) != repo);
         self.relisted.retain(|(kind, _)| Repo(*kind, Place::Shop) != repo);
         self.members.retain(|member| member.beside(Place::Group) != repo);
+        let ends =
+            |(scope, kind, _): &(Scope, Kind, Item)| *scope == Scope::Repo(repo) && *kind != Kind::Image;
+        self.blocks.extract_if(.., ends).map(|(.., item)| item).collect()
     }
 }
 
@@ -64,6 +81,8 @@ impl Model {
         let need_administrator = || refuse_if(who != Who::Admin, "that is for administrators");
         let need_authority = |scope, rights: &[Right]| match scope {
             Scope::Team(team) => need_role(team, Role::Owner),
+            Scope::Pattern(_, Pattern::Wide) => need_administrator(),
+            Scope::Pattern(..) => need_role(Team::Shop, Role::Owner),
             Scope::Repo(repo) => self.need(who, rights, repo),
         };
         // To take away what is not there changes nothing, whatever the answer is.
@@ -85,6 +104,14 @@ impl Model {
                 self.need(who, &[Right::Configure, Right::Delete], repo).map(|()| true)
             }
             Setting::Reader(repo, ..) => need_role(repo.team(), Role::Owner).map(|()| true),
+            Setting::PatternReader(kind, pattern, reader, is_set) => {
+                skip_if(settings.pattern_readers.contains(&(kind, pattern, reader)) == is_set)?;
+                need_authority(Scope::Pattern(kind, pattern), &[]).map(|()| true)
+            }
+            Setting::PatternImmutable(pattern, tag, is_set) => {
+                skip_if(settings.pattern_immutable.contains(&(pattern, tag)) == is_set)?;
+                need_authority(Scope::Pattern(Kind::Image, pattern), &[]).map(|()| true)
+            }
             Setting::Upstream(kind, is_set) if settings.upstreams.contains(&kind) == is_set => Ok(false),
             // The upstream is on this machine, and only an administrator may allow its address.
             Setting::Upstream(_, true) => need_administrator().map(|()| true),
@@ -109,14 +136,7 @@ impl Model {
             | Setting::Block(Scope::Repo(Repo(_, Place::Group)), Kind::Image, ..) => Err(Verdict::Skip),
             Setting::Include(kind, place, is_set) => self.judge_include(who, Repo(kind, place), is_set),
             Setting::Keep(scope, rule) => {
-                let allowed = need_authority(scope, &[Right::Configure, Right::Delete]);
-                skip_if(allowed.is_err() && rule.is_none() && !settings.keep.contains_key(&scope))?;
-                allowed?;
-                if let Scope::Repo(repo @ Repo(_, Place::Snapshot)) = scope {
-                    skip_if(self.at(repo).snapshot_of.is_none() || rule.is_none())?;
-                    refuse_if(true, "a snapshot keeps all that it has")?;
-                }
-                Ok(true)
+                self.judge_keep(need_authority(scope, &[Right::Configure, Right::Delete]), scope, rule)
             }
             Setting::Block(scope, kind, item, is_set) => {
                 need_authority(scope, &[Right::Configure])?;
@@ -126,6 +146,48 @@ impl Model {
                 Ok(settings.blocks.contains(&(scope, kind, item)) != is_set)
             }
         }
+    }
+
+    fn judge_keep(&self, allowed: Result<(), Verdict>, scope: Scope, rule: Option<Keep>) -> Judgement {
+        let settings = &self.settings;
+        skip_if(allowed.is_err() && rule.is_none() && !settings.keep.contains_key(&scope))?;
+        allowed?;
+        let ends_wide_rule = scope.is_wide() && rule.is_none() && settings.keep.contains_key(&scope);
+        skip_if(ends_wide_rule && settings.has_several_wide_rules())?;
+        if let Scope::Repo(group @ Repo(_, Place::Group)) = scope
+            && self.may_refuse_rule(group, rule)
+        {
+            skip_if(self.at(group).was_used || !self.at(group).packages.is_empty())?;
+            refuse_if(true, "the group stores nothing")?;
+        }
+        if let Scope::Repo(repo @ Repo(_, Place::Snapshot)) = scope {
+            skip_if(self.at(repo).snapshot_of.is_none() || rule.is_none())?;
+            refuse_if(true, "a snapshot keeps all that it has")?;
+        }
+        Ok(true)
+    }
+
+    /// A group that has no packages of its own takes no new clean-up.
+    pub(super) fn may_refuse_rule(&self, group: Repo, rule: Option<Keep>) -> bool {
+        let has_members = self.settings.members.iter().any(|member| member.0 == group.0);
+        let is_new = rule.is_some() && self.settings.keep.get(&Scope::Repo(group)) != rule.as_ref();
+        has_members && is_new && self.at(group).live.is_empty()
+    }
+
+    /// Ends the settings of a deleted repository. Its snapshot keeps its blocks, and an undo brings them back.
+    pub(super) fn end_settings(&mut self, repo: Repo) {
+        let ended = self.settings.reset(repo);
+        if ended.is_empty() {
+            return;
+        }
+        let snapshot = repo.beside(Place::Snapshot);
+        if self.at(snapshot).snapshot_of == Some(repo.1) {
+            self.settings.blocks.extend(ended.iter().map(|item| (Scope::Repo(snapshot), repo.0, *item)));
+        }
+        let now = self.now;
+        let repository = self.at_mut(repo);
+        repository.ended = now;
+        repository.ended_blocks.extend(ended);
     }
 
     fn judge_include(&self, who: Who, member: Repo, is_set: bool) -> Judgement {
@@ -152,6 +214,12 @@ impl Model {
             Setting::Quota(team, quota) => assign(&mut settings.quotas, team, quota),
             Setting::Rule(user, rule) => assign(&mut settings.rules, user, rule),
             Setting::Reader(repo, reader, is_set) => switch(&mut settings.readers, (repo, reader), is_set),
+            Setting::PatternReader(kind, pattern, reader, is_set) => {
+                switch(&mut settings.pattern_readers, (kind, pattern, reader), is_set)
+            }
+            Setting::PatternImmutable(pattern, tag, is_set) => {
+                switch(&mut settings.pattern_immutable, (pattern, tag), is_set)
+            }
             Setting::Upstream(kind, is_set) => switch(&mut settings.upstreams, kind, is_set),
             Setting::Relist(kind, item, is_set) => switch(&mut settings.relisted, (kind, item), is_set),
             Setting::Include(kind, place, is_set) => switch(&mut settings.members, Repo(kind, place), is_set),

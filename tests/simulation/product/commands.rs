@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::formats::{self, item_name, package_name};
 use super::{Answer, Product, looking};
 use crate::model::{Model, exceptions, quota};
-use crate::names::{Kind, Place, Repo, Scope, Who};
+use crate::names::{Item, Kind, Place, Repo, Scope, Who};
 use crate::step::{Change, Deleting, Keep, Operation, Setting, Step};
 
 /// A line that a person can follow.
@@ -113,6 +113,22 @@ fn of_setting(setting: Setting) -> String {
         Setting::Reader(repo, reader, is_set) => {
             format!("repo set {repo} --readers {}{}", reader.principal(), flag(!is_set, " --remove"))
         }
+        Setting::PatternReader(kind, pattern, reader, is_set) => {
+            format!(
+                "repo set {} --readers {}{}",
+                pattern.text(kind),
+                reader.principal(),
+                flag(!is_set, " --remove")
+            )
+        }
+        Setting::PatternImmutable(pattern, tag, is_set) => {
+            format!(
+                "repo set {} --immutable {}{}",
+                pattern.text(Kind::Image),
+                tag.1,
+                flag(!is_set, " --remove")
+            )
+        }
         Setting::Upstream(kind, true) => {
             format!(
                 "repo set {kind}/shop --upstream UPSTREAM/{kind}/ --upstream-allow 127.0.0.1/32 --refresh 0s"
@@ -141,21 +157,27 @@ fn of_setting(setting: Setting) -> String {
             let rule = rule.map_or(" 0".to_owned(), arguments_of_rule);
             match scope {
                 Scope::Team(team) => format!("repo keep team:{team}{rule} --yes"),
+                Scope::Pattern(kind, pattern) => format!("repo keep {}{rule} --yes", pattern.text(kind)),
                 Scope::Repo(repo) => format!("repo keep {repo}{rule} --yes"),
             }
         }
-        Setting::Block(scope, kind, item, is_set) => {
-            let (verb, reason) = if is_set { ("add", " --reason broken") } else { ("remove", "") };
-            let blocked = if kind == Kind::Image {
-                format!("image {}:{}", scope.images(), item.1)
-            } else {
-                format!("{kind} {}@{}", package_name(kind, item.0), item.1)
-            };
-            match scope {
-                Scope::Team(team) => format!("block {verb} {blocked} --team {team}{reason}"),
-                Scope::Repo(repo) => format!("block {verb} {blocked} --repo {repo}{reason}"),
-            }
+        Setting::Block(scope, kind, item, is_set) => of_block(scope, kind, item, is_set),
+    }
+}
+
+fn of_block(scope: Scope, kind: Kind, item: Item, is_set: bool) -> String {
+    let (verb, reason) = if is_set { ("add", " --reason broken") } else { ("remove", "") };
+    let blocked = if kind == Kind::Image {
+        format!("image {}:{}", scope.images(), item.1)
+    } else {
+        format!("{kind} {}@{}", package_name(kind, item.0), item.1)
+    };
+    match scope {
+        Scope::Team(team) => format!("block {verb} {blocked} --team {team}{reason}"),
+        Scope::Pattern(_, pattern) => {
+            format!("block {verb} {blocked} --repo {}{reason}", pattern.text(kind))
         }
+        Scope::Repo(repo) => format!("block {verb} {blocked} --repo {repo}{reason}"),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_guards::{Scope, names_repository};
+use gossamer_guards::Scope;
 use gossamer_oci::attachments::named_after;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_wildcard::Syntax;
@@ -11,13 +11,26 @@ use crate::quota::teams::TeamShares;
 
 /// The patterns of tags, by the name of a repository, a pattern of repositories, or `team:NAME`.
 #[derive(Debug, Default, PartialEq)]
-pub struct ImmutableRules(pub BTreeMap<String, Vec<String>>);
+pub struct ImmutableRules {
+    of_repositories: BTreeMap<String, Vec<String>>,
+    wide: BTreeMap<String, Vec<String>>,
+}
 
 /// The patterns that hold in one repository, each after the name whose setting it is.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ImmutableTags(Vec<(String, String)>);
 
 impl ImmutableRules {
+    pub fn new(rules: impl IntoIterator<Item = (String, Vec<String>)>) -> Self {
+        let (of_repositories, wide) =
+            rules.into_iter().partition(|(name, _)| matches!(Scope::of(name), Scope::Repository(_)));
+        Self { of_repositories, wide }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.of_repositories.is_empty() && self.wide.is_empty()
+    }
+
     /// The caller leaves out caches, whose tags follow their upstream.
     pub fn of(&self, repository: &RepositoryName, teams: &TeamShares) -> ImmutableTags {
         let name = repository.as_str();
@@ -27,13 +40,10 @@ impl ImmutableRules {
         {
             return ImmutableTags::default();
         }
-        let covers = |holder: &str| match Scope::of(holder) {
-            Scope::Team(team) => teams.owner(name).is_some_and(|share| share.team.as_str() == team),
-            Scope::Pattern(pattern) => names_repository(pattern, name),
-            Scope::Repository(repository) => repository == name,
-        };
+        let team = teams.owner(name).map(|share| share.team.as_str());
+        let wide = self.wide.iter().filter(|(holder, _)| Scope::of(holder).covers(name, team));
         let mut patterns = Vec::new();
-        for (holder, own) in self.0.iter().filter(|(holder, _)| covers(holder)) {
+        for (holder, own) in wide.chain(self.of_repositories.get_key_value(name)) {
             patterns.extend(own.iter().map(|pattern| (holder.clone(), pattern.clone())));
         }
         ImmutableTags(patterns)

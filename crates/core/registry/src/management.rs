@@ -7,7 +7,9 @@ use tokio::sync::Mutex;
 use crate::catalog::Change;
 pub use crate::catalog::account_lines::ACCOUNT_LINE;
 pub use crate::catalog::history::{HistoryEntry, HistoryOf, HistoryRow, RecordedEvents};
-pub use crate::catalog::resources::{ResourceChange, ResourceRow, ResourceWrite, ResourcesVersion};
+pub use crate::catalog::resources::{
+    ResourceChange, ResourceRow, ResourceUpdate, ResourceWrite, ResourcesVersion,
+};
 pub use crate::catalog::safe_defaults::UNLIMITED_LOG;
 pub use crate::quota::UsageRow;
 pub use crate::quota::teams::{InvalidOwnedNames, OwnedNames, TeamShare, TeamShares};
@@ -23,6 +25,11 @@ impl Registry {
 
     pub async fn resources(&self) -> Result<Vec<ResourceRow>, Error> {
         self.query(|catalog| catalog.resources()).await
+    }
+
+    /// What has changed since that version. None if only reading all resources can tell.
+    pub async fn resource_update(&self, known: ResourcesVersion) -> Result<Option<ResourceUpdate>, Error> {
+        self.query(move |catalog| catalog.resource_update(known)).await
     }
 
     /// Returns false, and changes nothing, if another change came first.

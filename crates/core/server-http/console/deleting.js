@@ -1,7 +1,7 @@
 // The dialogs that delete, and the pages that follow them.
 
 import { aboutRepository } from "./about.js";
-import { get, remove, send } from "./api.js";
+import { get, send } from "./api.js";
 import { callPlugin, filled, manage, ownName, queryFor } from "./calls.js";
 import { undoNote } from "./deleted.js";
 import { advised, dialogButton, fileCount, isMissing, list } from "./dialog.js";
@@ -69,14 +69,6 @@ async function declared(about, action, values) {
 const deleteFile = (about, { name, stored }) =>
   declared(about, "delete_file", { name, part: stored?.split("/").pop() });
 
-/** Its readers and its clean-up would otherwise hold for a later repository of that name. @param {Repository} about */
-async function resetSettings({ repository: name, plugin }) {
-  const settings = await get("repository-settings/{name}", { name }).catch(() => null);
-  const isStored = settings && settings.revision?.split(".")[0] !== "0";
-  const isCache = !plugin && settings?.upstream;
-  if (isStored && !isCache) await remove("repository-settings/{name}", { name });
-}
-
 /** @param {Repository} about */
 export function repositoryDeletion(about) {
   const { repository } = about;
@@ -91,7 +83,6 @@ export function repositoryDeletion(about) {
     else await send(`api/v1/repositories/${repository}`, { method: "DELETE" });
     if (await exists(about))
       throw new Error(`${name} still exists. Something may have written to it meanwhile: delete it again.`);
-    await resetSettings(about);
     return placeOf("", { deleted: repository });
   };
   const question = () => [

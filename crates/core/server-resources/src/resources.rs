@@ -2,12 +2,15 @@
 
 mod applying;
 mod archives;
+mod aspects;
 mod assignments;
 mod blocked_images;
 mod calls;
 mod checks;
 mod draft;
+mod ending;
 mod first_administrator;
+mod following;
 mod formats;
 mod guards;
 mod handover;
@@ -19,7 +22,10 @@ mod migrations;
 mod mirrors;
 mod names;
 mod omissions;
+mod opening;
+mod patterns;
 mod plugins;
+mod readers;
 mod reading;
 mod release;
 mod repositories;
@@ -49,14 +55,13 @@ use gossamer_guards::Scope;
 use gossamer_node::Chain;
 use gossamer_oci::refusal::Code;
 use gossamer_registry::Registry;
-use gossamer_registry::management::{HistoryEntry, ResourceChange, TeamShares};
+use gossamer_registry::management::{HistoryEntry, ResourceChange, TeamShares, UNLIMITED_LOG};
 use gossamer_server_access::access::{Access, Action, AuthzError, Mode, Principal, StoreError};
 use gossamer_server_api::api;
 use gossamer_server_base::tracing::info;
 use gossamer_server_base::warn;
 use time::OffsetDateTime;
 use tokio::sync::{Mutex, watch};
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 pub use applying::Recorder;
@@ -67,19 +72,12 @@ pub use guards::RecordedGuards;
 pub use in_force::InForce;
 use repositories::Rights;
 pub use repositories::repository_of_record;
-use secrets::Keyring;
 use state::State;
 pub use state::{Defined, Kind};
 pub use upgrading::{Carried, CarriedLogin};
 pub use view::Document;
 pub use withdrawals::{Withdrawals, grants};
 pub use writing::PutOptions;
-
-/// How often a core asks a shared catalog for changes. They are in force everywhere within two seconds.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-
-/// A catalog that is put back by more than this lacks uses of content, which a core must notice.
-const ADVANCE_EVERY: Duration = Duration::from_secs(30 * 60);
 
 /// An attempt fails only if a change at another core has succeeded.
 const ATTEMPTS_MAX: usize = 100;
@@ -107,7 +105,7 @@ pub struct Resources {
     withdrawals: Withdrawals,
     in_force: watch::Sender<InForce>,
     /// Keeps an older reading from replacing a newer one.
-    reading: Mutex<()>,
+    reading: Mutex<following::Reading>,
     changing: Mutex<()>,
     /// A hash takes 19 MiB.
     hashing: Mutex<()>,
@@ -228,8 +226,8 @@ impl Resources {
         Surroundings { formats, wrapping_keys, defined, withdrawals, carried }: Surroundings,
     ) -> Result<Self, Error> {
         access.note_revocations_in(withdrawals.revocations());
-        let mut state = State { defined: Arc::new(defined), ..State::default() };
-        state.layout = Arc::new(state.image_layout());
+        let mut state = State::default();
+        state.defined = Arc::new(defined);
         let resources = Self {
             registry,
             access,
@@ -251,26 +249,6 @@ impl Resources {
         // No tag may move before its block has its digests. The core tries again in the background, and reports a failure there.
         drop(resources.record_blocked_digests().await);
         Ok(resources)
-    }
-
-    /// Adopts the changes that other cores make. Never returns.
-    pub async fn follow(self: Arc<Self>) {
-        let mut has_failed = false;
-        let mut advanced = tokio::time::Instant::now();
-        loop {
-            sleep(LOOK_EVERY).await;
-            if advanced.elapsed() >= ADVANCE_EVERY {
-                advanced = tokio::time::Instant::now();
-                if let Err(error) = self.registry.advance_resources().await {
-                    warn!(error = %Chain(&error), "Cannot write to the catalog, so putting back an earlier copy may go unnoticed");
-                }
-            }
-            let refreshed = self.refresh().await;
-            if let (Err(error), false) = (&refreshed, has_failed) {
-                warn!(error = %Chain(error), "Cannot read the catalog's resources; the last known ones stay in force");
-            }
-            has_failed = refreshed.is_err();
-        }
     }
 
     /// The names of the plugins, which mean a format at the beginning of a short name.
@@ -299,7 +277,7 @@ impl Resources {
     /// Whether the event log has had no limit since an earlier release, and the configuration sets none.
     pub fn keeps_all_events(&self) -> bool {
         let state = self.in_force().0;
-        state.had_unlimited_log && !state.defined.limits_event_log
+        state.mark(UNLIMITED_LOG, "").is_some() && !state.defined.limits_event_log
     }
 
     pub fn in_force(&self) -> InForce {
@@ -313,57 +291,6 @@ impl Resources {
     /// Like [`in_force`](Self::in_force), with every change that any core has acknowledged.
     pub async fn latest(&self) -> Result<InForce, Error> {
         self.refresh().await.map(InForce)
-    }
-
-    /// A restore may have been interrupted, or was one of the database itself.
-    async fn withdraw_again(&self) -> Result<(), Error> {
-        for concerned in self.withdrawals.apply(&self.registry).await?.into_iter().flatten() {
-            warn!(concerned, "The catalog has gone back in time, so access was withdrawn again");
-        }
-        Ok(())
-    }
-
-    async fn refresh(&self) -> Result<Arc<State>, Error> {
-        self.refresh_with(&Keyring::default()).await
-    }
-
-    async fn refresh_with(&self, learned: &Keyring) -> Result<Arc<State>, Error> {
-        let version = self.registry.resources_version().await?;
-        let _alone = self.reading.lock().await;
-        let present = self.in_force().0;
-        let has_new_keys =
-            present.wrapped.open(&Keyring::default(), &[&present.keys, learned]) != present.keys;
-        if version == present.version && !has_new_keys {
-            return Ok(present);
-        }
-        if version.newest() < present.version.newest() {
-            self.withdraw_again().await?;
-        }
-        let rows = self.registry.resources().await?;
-        let registry = self.registry.clone();
-        let access = Arc::clone(&self.access);
-        let withdrawals = self.withdrawals.clone();
-        let adopted = spawn_blocking(move || {
-            // A full disk must not keep anybody from being locked out.
-            if let Err(error) = withdrawals.save(&registry, &rows) {
-                warn!(%error, "Cannot record the latest access in the data directory, so a restore would undo it");
-            }
-            let read = State::read(rows);
-            access.adopt(Arc::new(read.managed()))?;
-            registry.share_among(read.shares());
-            Ok::<_, AuthzError>(read)
-        });
-        let mut state = adopted.await.map_err(|_| Error::Stopping)??;
-        state.keys = state.wrapped.open(&self.wrapping(), &[&present.keys, learned]);
-        state.defined = Arc::clone(&present.defined);
-        // Whoever works by the guards notices a change by their address.
-        let guards = state.guard_set();
-        state.guards = if guards == *present.guards { Arc::clone(&present.guards) } else { Arc::new(guards) };
-        state.layout = Arc::new(state.image_layout());
-        state.immutable = Arc::new(state.immutable_rules());
-        let state = Arc::new(state);
-        self.in_force.send_replace(InForce(Arc::clone(&state)));
-        Ok(state)
     }
 
     async fn rights_in(&self, principal: &Principal, repository: &str) -> Rights {
@@ -427,6 +354,7 @@ impl Resources {
             } else if writes.is_empty() {
                 return Ok(report);
             } else if is_administrator
+                && next.stale.access
                 && !self.access.would_administer(&principal, Arc::new(next.managed())).await
             {
                 return Err(Error::Conflict(format!(

@@ -10,7 +10,7 @@ use axum::response::Response;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
-use gossamer_sdk::lifecycle::Item;
+use gossamer_sdk::lifecycle::{Grouping, Item};
 use gossamer_sdk::{Context, Finding, PluginError, RepositoryName, TaskScope};
 pub use gossamer_settings::{HidingUploads, Selection, Settings};
 use time::OffsetDateTime;
@@ -154,6 +154,11 @@ impl Proxy {
         // A name may be too long for the proxy's parts.
         let Ok(repository) = self.0.repository(repository) else { return Ok(false) };
         has_cache_to_freeze(&self.0.settings(&repository).await?)
+    }
+
+    pub async fn grouping(&self, repository: &str) -> Result<Grouping> {
+        let Ok(repository) = self.0.repository(repository) else { return Ok(Grouping::NoGroup) };
+        self.0.grouping(&repository).await
     }
 
     pub fn checked(&self, settings: Settings) -> Result<Settings, String> {

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::Layout as _;
-use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role, Selection};
+use gossamer_sdk::lifecycle::{Grouping, Hosted, Item, Newest, Role, Selection};
 use gossamer_sdk::{ClientError, Code, RepositoryName, TagEntry};
 
 use super::Shared;
@@ -66,6 +66,10 @@ impl Hosted for Packages {
             .await
             .and_then(|settings| super::settings::has_cache_to_freeze(&settings))
             .map_err(in_api)
+    }
+
+    async fn grouping(&self, repository: &Repository) -> Result<Grouping, ApiError> {
+        self.0.grouping(repository).await.map_err(in_api)
     }
 
     async fn freeze_upstream(&self, source: &Repository, copy: &Repository) -> Result<(), ApiError> {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use futures::future::BoxFuture;
 
-use super::{Hosted, Item, KeepRule, Newest, Promoted, Role, Selection};
+use super::{Grouping, Hosted, Item, KeepRule, Newest, Promoted, Role, Selection};
 use crate::beskar::ApiError;
 use crate::layout::{AnyRepository, InvalidRepository, Repository};
 use crate::{Manifest, RegistryClient, RepositoryName, Tag, TagEntry};
@@ -20,6 +20,7 @@ pub(super) trait AnyHosted: Send + Sync {
     fn difference(&self, promoted: &Manifest, present: &Manifest) -> Option<String>;
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
     fn has_upstream(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<bool, ApiError>>;
+    fn grouping(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<Grouping, ApiError>>;
     fn freeze_upstream(
         &self,
         source: &AnyRepository,
@@ -128,6 +129,11 @@ impl<H: Hosted> AnyHosted for H {
     fn has_upstream(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<bool, ApiError>> {
         let repository = repository.typed();
         Box::pin(async move { Hosted::has_upstream(self, &repository).await })
+    }
+
+    fn grouping(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<Grouping, ApiError>> {
+        let repository = repository.typed();
+        Box::pin(async move { Hosted::grouping(self, &repository).await })
     }
 
     fn freeze_upstream(

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tracing::info;
 
-use super::{AnyLifecycle, Item, KeepRule, is_marked_as_snapshot, last, parts_of};
+use super::{AnyLifecycle, Grouping, Item, KeepRule, is_marked_as_snapshot, last, parts_of};
 use crate::beskar::ApiError;
 use crate::client::clean_up::undoable;
 use crate::layout::{AnyRepository, Layout, Repository};
@@ -110,6 +110,10 @@ impl AnyLifecycle {
         self.format.has_upstream(repository).await.unwrap_or(true)
     }
 
+    async fn grouping(&self, repository: &AnyRepository) -> Grouping {
+        self.format.grouping(repository).await.unwrap_or(Grouping::NoGroup)
+    }
+
     pub(super) async fn warnings(
         &self,
         repository: &AnyRepository,
@@ -120,6 +124,11 @@ impl AnyLifecycle {
         }
         let fetched = self.has_upstream(repository).await;
         let mut warnings = rule.warnings(Contents { images: false, packages: true, own: true, fetched });
+        if self.grouping(repository).await != Grouping::NoGroup {
+            warnings.push(format!(
+                "{repository} is a group, and its rule is only for what it stores itself. Each member has its own clean-up."
+            ));
+        }
         warnings.extend(self.warning_if_empty(repository).await?);
         Ok(warnings)
     }
@@ -152,6 +161,14 @@ impl AnyLifecycle {
             return Err(ApiError::InvalidArgument(format!(
                 "{repository} has an upstream, so a rule with a time must say what it deletes: add --only fetched to \
                  trim the cache, --only own, or --only both"
+            )));
+        }
+        if !rule.keeps_all()
+            && self.grouping(repository).await == Grouping::OnlyMembers
+            && !self.own_rule(repository).await.is_ok_and(|own| own == *rule)
+        {
+            return Err(ApiError::InvalidArgument(format!(
+                "{repository} is a group that stores nothing itself: give its members a clean-up, or a pattern that covers them"
             )));
         }
         let inherited = self.inherited(repository, rule).await?;

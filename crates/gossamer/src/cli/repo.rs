@@ -134,7 +134,7 @@ pub(crate) struct RepoKeep {
 #[command(group(ArgGroup::new("lists").multiple(true)))]
 pub(crate) struct RepoSet {
     /// The repository, with its format: `npm/shop`. Or one of images, or the prefix of a cache or a group for images: `hub`. For a
-    /// guard or immutable tags also a pattern: `prod/**`, or `**` for the whole registry.
+    /// guard, readers or immutable tags also a pattern: `prod/**`, or `**` for the whole registry.
     pub repository: String,
     /// Where the packages or images come from that the repository does not have. yum, ostree and mirror copy all of it.
     #[arg(long, value_name = "URL", conflicts_with = "remove")]
@@ -279,15 +279,19 @@ impl RepoSet {
 
     /// Apart from its guard.
     pub(crate) fn is_empty(&self) -> bool {
-        self.immutable.is_empty() && self.suits_pattern()
+        self.immutable.is_empty() && self.access.readers.is_empty() && self.suits_pattern()
     }
 
-    /// Whether it names no more than a guard and immutable tags.
+    /// Whether it names no more than a guard, readers and immutable tags.
     pub(crate) fn suits_pattern(&self) -> bool {
         let has_upstream = self.no_upstream || self.upstream.is_some() || self.refresh.is_some();
         let is_for_mirror = self.force || self.destination.is_some();
         let has_list = !self.option.is_empty() || !self.host.is_empty();
-        !has_upstream && !is_for_mirror && !has_list && !self.is_about_packages() && self.access.is_empty()
+        !has_upstream
+            && !is_for_mirror
+            && !has_list
+            && !self.is_about_packages()
+            && !self.access.is_about_upstream()
     }
 }
 

@@ -78,7 +78,7 @@ pub(super) async fn read(api: &Api, owner: Option<String>) -> anyhow::Result<Vec
 
 /// Those of the team's own robots.
 pub(super) async fn of_team(api: &Api, team: &str) -> anyhow::Result<Vec<api::AccessToken>> {
-    let fields = Resource::new(api, "team", team).read::<Value>().await?.typed;
+    let fields = Resource::new(api, calls::TEAM, team).read::<Value>().await?.typed;
     let members = fields.get("members").and_then(Value::as_object).cloned().unwrap_or_default();
     let mut tokens = Vec::new();
     for (member, _) in members {

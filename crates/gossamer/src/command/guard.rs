@@ -7,8 +7,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use gossamer_guards::{Guard, Scope, Severity, key_id};
-use gossamer_server::api::{GuardWarnings, Resources};
-use reqwest::Method;
+use gossamer_server::api::calls;
+use gossamer_server::api::{CoveringQuery, GuardWarningsQuery};
 use serde_json::{from_value, json};
 
 use super::resource::{self, Resource};
@@ -30,13 +30,14 @@ pub(super) async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
 
 /// Those that the user may see.
 pub(super) async fn all(api: &Api) -> anyhow::Result<Vec<Guard>> {
-    Ok(api.call::<Resources>(api.request(Method::GET, "/api/v1/guards")).await?.typed.guards)
+    Ok(api.ask(calls::GUARDS).await?.typed.guards)
 }
 
 /// None for a visitor.
 pub(super) async fn covering(api: &Api, repository: &str) -> anyhow::Result<Vec<Guard>> {
-    let request = api.request(Method::GET, "/api/v1/covering-guards").query(&[("repository", repository)]);
-    match api.call::<Resources>(request).await {
+    let mut query = CoveringQuery::default();
+    repository.clone_into(&mut query.repository);
+    match api.ask_with(calls::COVERING_GUARDS, &query).await {
         Err(error) if Failure::status_of(&error).is_some_and(|status| status.is_client_error()) => {
             Ok(Vec::new())
         }
@@ -70,11 +71,11 @@ async fn is_cache_or_group(api: &Api, name: &str) -> bool {
     let is_prefix = |answer: Answer<resource::Fields>| super::repo::resource::is_prefix(&answer.typed);
     !name.starts_with("artifacts/")
         && !name.contains('*')
-        && Resource::new(api, "repository", name).read().await.is_ok_and(is_prefix)
+        && Resource::new(api, calls::REPOSITORY_SETTINGS, name).read().await.is_ok_and(is_prefix)
 }
 
 pub(super) async fn read(api: &Api, name: &str) -> anyhow::Result<Guard> {
-    let guard: Guard = Resource::new(api, "guard", name).read().await?.typed;
+    let guard: Guard = Resource::new(api, calls::GUARD, name).read().await?.typed;
     warn(&guard.warnings);
     Ok(guard)
 }
@@ -84,7 +85,7 @@ pub(super) async fn change(
     name: &str,
     edit: impl Fn(&mut Guard) -> anyhow::Result<()>,
 ) -> anyhow::Result<Guard> {
-    let resource = Resource::new(api, "guard", name);
+    let resource = Resource::new(api, calls::GUARD, name);
     let answer = resource.change(|fields| {
         let mut guard = from_value(json!(fields)).context(NEWER)?;
         edit(&mut guard)?;
@@ -95,13 +96,46 @@ pub(super) async fn change(
 }
 
 pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool) -> anyhow::Result<Guard> {
-    let severities: BTreeSet<Severity> = from_value(json!(flags.refuse))?;
-    let signers = read_keys(&flags.require_signature)?;
-    let scanners = read_keys(&flags.scanner)?;
-    let edit = |guard: &mut Guard| {
+    let edit = Edit::new(name, flags, remove)?;
+    let guard = change(api, name, |guard| edit.apply(guard)).await?;
+    edit.warn(&guard);
+    Ok(guard)
+}
+
+/// What the flags of a command change in one guard.
+pub(super) struct Edit<'a> {
+    name: &'a str,
+    flags: &'a GuardFlags,
+    remove: bool,
+    severities: BTreeSet<Severity>,
+    signers: BTreeSet<String>,
+    scanners: BTreeSet<String>,
+}
+
+impl<'a> Edit<'a> {
+    pub(super) fn new(name: &'a str, flags: &'a GuardFlags, remove: bool) -> anyhow::Result<Self> {
+        Ok(Self {
+            name,
+            flags,
+            remove,
+            severities: from_value(json!(flags.refuse))?,
+            signers: read_keys(&flags.require_signature)?,
+            scanners: read_keys(&flags.scanner)?,
+        })
+    }
+
+    /// The guard as it is now, with the change and with its revision.
+    pub(super) async fn edited(&self, api: &Api) -> anyhow::Result<Guard> {
+        let mut guard = Resource::new(api, calls::GUARD, self.name).read().await?.typed;
+        self.apply(&mut guard)?;
+        Ok(guard)
+    }
+
+    fn apply(&self, guard: &mut Guard) -> anyhow::Result<()> {
+        let &Self { flags, remove, ref severities, ref signers, ref scanners, .. } = self;
         if flags.no_guard {
             let Guard { blocks, waivers, revision, .. } = guard.clone();
-            *guard = Guard { blocks, waivers, revision, ..Guard::empty(name) };
+            *guard = Guard { blocks, waivers, revision, ..Guard::empty(&guard.name) };
         }
         let had_enforced_keys = !guard.report_unsigned && !guard.signers.is_empty();
         ensure!(
@@ -109,10 +143,10 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
             "the guard requires a signature already, and a further key refuses nothing: leave out --report-only"
         );
         let mut all = &guard.refuse | &guard.report;
-        edit_set(&mut all, &severities, remove, "severity")?;
+        edit_set(&mut all, severities, remove, "severity")?;
         edit_set(&mut guard.ecosystems, &flags.ecosystem.iter().cloned().collect(), remove, "ecosystem")?;
-        edit_set(&mut guard.signers, &signers, remove, "key")?;
-        edit_set(&mut guard.scanners, &scanners, remove, "key")?;
+        edit_set(&mut guard.signers, signers, remove, "key")?;
+        edit_set(&mut guard.scanners, scanners, remove, "key")?;
         for (is_given, switch) in [
             (flags.also_published, &mut guard.also_published),
             (flags.only_fixed, &mut guard.only_fixed),
@@ -122,7 +156,7 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
             *switch = if is_given { !remove } else { *switch };
         }
         let is_for_all = flags.enforce || *flags == GuardFlags { report_only: true, ..GuardFlags::default() };
-        let not_enforced = &severities - &guard.refuse;
+        let not_enforced = severities - &guard.refuse;
         let named = if is_for_all { &all } else { &not_enforced };
         guard.report = if flags.report_only { &guard.report | named } else { &guard.report - named };
         guard.refuse = &all - &guard.report;
@@ -136,15 +170,17 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
             "--report-only needs a --refuse or a --require-signature that is not in force yet; blocks always refuse"
         );
         Ok(())
-    };
-    let guard = change(api, name, edit).await?;
-    if flags.report_only && (flags.also_published || !flags.ecosystem.is_empty()) {
-        eprintln!(
-            "Warning: --ecosystem and --also-published hold at once, also for what wider guards refuse here."
-        );
     }
-    warn(&guard.warnings);
-    Ok(guard)
+
+    /// Call this with the guard that was saved.
+    pub(super) fn warn(&self, guard: &Guard) {
+        if self.flags.report_only && (self.flags.also_published || !self.flags.ecosystem.is_empty()) {
+            eprintln!(
+                "Warning: --ecosystem and --also-published hold at once, also for what wider guards refuse here."
+            );
+        }
+        warn(&guard.warnings);
+    }
 }
 
 fn edit_set<T: Clone + Ord>(
@@ -185,8 +221,9 @@ pub(super) fn warn(warnings: &[String]) {
 
 /// Tells how clients get around the guards of what was just changed. That change stands, also if the core cannot say.
 pub(super) async fn warn_of_detours(api: &Api, name: &str) {
-    let request = api.request(Method::GET, "/api/v1/guard-warnings").query(&[("name", name)]);
-    if let Ok(answer) = api.call::<GuardWarnings>(request).await {
+    let mut query = GuardWarningsQuery::default();
+    name.clone_into(&mut query.name);
+    if let Ok(answer) = api.ask_with(calls::GUARD_WARNINGS, &query).await {
         warn(&answer.typed.warnings);
     }
 }

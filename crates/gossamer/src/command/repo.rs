@@ -7,6 +7,7 @@ pub(super) mod keep;
 mod members;
 pub(super) mod resource;
 mod settings;
+mod showing;
 mod sources;
 pub(super) mod tags;
 pub(super) mod undo;
@@ -88,7 +89,7 @@ async fn create(api: &Api, given: &str) -> anyhow::Result<(Value, String)> {
 
 /// Refuses before anything is saved. A flag that only switches something off needs no verb.
 async fn require_verbs(api: &Api, change: &RepoSet) -> anyhow::Result<()> {
-    if change.repository.contains('*') {
+    if settings::is_wide(&change.repository) {
         return Ok(());
     }
     let repository = names::resolve(api, &change.repository).await?;

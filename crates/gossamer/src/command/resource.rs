@@ -1,7 +1,7 @@
 //! One resource at a core: reading it, and changing it without undoing what somebody else changes meanwhile.
 
 use anyhow::Context as _;
-use gossamer_oci::escape;
+use gossamer_server::api::calls::{Call, Segment};
 use gossamer_server::api::{ResourceChange, ResourceChanges};
 use reqwest::{Method, StatusCode};
 use serde::de::DeserializeOwned;
@@ -24,10 +24,9 @@ pub(super) struct Resource<'a> {
 }
 
 impl<'a> Resource<'a> {
-    /// `kind` is `user`, `team`, `rule`, `repository`, `webhook` or `guard`.
-    pub(super) fn new(api: &'a Api, kind: &str, name: &str) -> Self {
-        let kind = if kind == "repository" { "repository-setting" } else { kind };
-        Self { api, path: format!("/api/v1/{kind}s/{}", escape::component(name)) }
+    /// `call` reads a resource of this kind, such as `calls::USER`. It is written and deleted at the same path.
+    pub(super) fn new<A>(api: &'a Api, call: Call<(), A, Segment>, name: &str) -> Self {
+        Self { api, path: call.of(name).path() }
     }
 
     pub(super) fn with_query(self, query: &str) -> Self {
@@ -52,9 +51,17 @@ impl<'a> Resource<'a> {
         &self,
         edit: impl Fn(&mut Fields) -> anyhow::Result<()>,
     ) -> anyhow::Result<Answer<Fields>> {
+        self.change_asking(async |fields| edit(fields)).await
+    }
+
+    /// For an edit that asks the core for more in each attempt.
+    pub(super) async fn change_asking(
+        &self,
+        edit: impl AsyncFn(&mut Fields) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Answer<Fields>> {
         for _ in 0..ATTEMPTS_MAX {
             let mut fields = self.read().await?.typed;
-            edit(&mut fields)?;
+            edit(&mut fields).await?;
             match self.replace(&fields).await {
                 Err(error) if Failure::status_of(&error) == Some(StatusCode::PRECONDITION_FAILED) => {}
                 written => return written,

@@ -19,11 +19,11 @@ pub(super) async fn run(command: Rule, api: &Api, output: Output) -> anyhow::Res
             let repositories = names::patterns(api, &repositories).await?;
             let lists = [("principals", principals), ("repositories", repositories), ("actions", rights)];
             let fields: Fields = lists.into_iter().map(|(key, list)| (key.to_owned(), json!(list))).collect();
-            let rule = Resource::new(api, "rule", &name).replace(&fields).await?;
+            let rule = Resource::new(api, calls::RULE, &name).replace(&fields).await?;
             rule.print(output, |_| show([&rule.json].into_iter()))
         }
         Rule::Delete { name } => {
-            resource::print_changes(&Resource::new(api, "rule", &name).delete().await?, false, output)
+            resource::print_changes(&Resource::new(api, calls::RULE, &name).delete().await?, false, output)
         }
     }
 }
@@ -41,7 +41,7 @@ pub(super) async fn set_again(api: &Api, rules: Vec<Value>) -> anyhow::Result<()
     for rule in rules {
         let list = |key: &str| (key.to_owned(), Value::from_iter(items(&rule, key).cloned()));
         let fields: Fields = ["principals", "repositories", "actions"].into_iter().map(list).collect();
-        Resource::new(api, "rule", &text(&rule, "name")).replace(&fields).await?;
+        Resource::new(api, calls::RULE, &text(&rule, "name")).replace(&fields).await?;
     }
     Ok(())
 }

@@ -18,7 +18,7 @@ use crate::exit::{Class, Failure};
 use crate::{names, print, size};
 
 pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Result<()> {
-    let of = |team: &str| Resource::new(api, "team", team);
+    let of = |team: &str| Resource::new(api, calls::TEAM, team);
     let team: Answer<Fields> = match command {
         Team::List => return list(api, output).await,
         Team::Delete { team, yes } => {
@@ -101,7 +101,7 @@ async fn set(
         }
     }
     let change = Change::read(api, options).await?;
-    let team = Resource::new(api, "team", &options.team).change(|fields| change.apply(fields)).await?;
+    let team = Resource::new(api, calls::TEAM, &options.team).change(|fields| change.apply(fields)).await?;
     caches::warn_of_losses(api, &change.own).await;
     team.print(output, |_| show(&team.json))
 }

@@ -32,14 +32,14 @@ pub(super) async fn run(command: Webhook, api: &Api, output: Output) -> anyhow::
             Ok(())
         }
         Webhook::Delete { name } => {
-            resource::print_changes(&Resource::new(api, "webhook", &name).delete().await?, false, output)
+            resource::print_changes(&Resource::new(api, calls::WEBHOOK, &name).delete().await?, false, output)
         }
     }
 }
 
 async fn set(api: &Api, wanted: &WebhookSet) -> anyhow::Result<Answer<Fields>> {
     let given = given(api, wanted).await?;
-    let webhook = Resource::new(api, "webhook", &wanted.name);
+    let webhook = Resource::new(api, calls::WEBHOOK, &wanted.name);
     let edit = |fields: &mut Fields| {
         if given.get("url").is_some_and(|url| origin(url) != fields.get("url").and_then(origin)) {
             fields.remove("allow");
@@ -130,7 +130,7 @@ async fn status(api: &Api, name: &str) -> anyhow::Result<Answer<WebhookStatus>> 
 }
 
 async fn show(api: &Api, name: &str, output: Output) -> anyhow::Result<()> {
-    let webhook: Answer<Value> = Resource::new(api, "webhook", name).read().await?;
+    let webhook: Answer<Value> = Resource::new(api, calls::WEBHOOK, name).read().await?;
     let Answer { typed, json } = status(api, name).await?;
     let both = Answer { typed, json: json!({ "webhook": webhook.json, "status": json }) };
     both.print(output, |WebhookStatus { subscriber, failure, dead, dead_reason, is_incomplete, .. }| {

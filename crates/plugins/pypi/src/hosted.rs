@@ -6,7 +6,9 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Origin, Role, keep_rule, parts};
+use gossamer_sdk::lifecycle::{
+    Entry, Grouping, Hosted, Item, KeepRule, Newest, Origin, Role, keep_rule, parts,
+};
 use gossamer_sdk::{Context, Manifest, RepositoryName, Tag, TagEntry, matches_pattern};
 use pep440_rs::Version;
 use tracing::info;
@@ -150,6 +152,10 @@ impl Hosted for Projects {
 
     async fn has_upstream(&self, repository: &Repository) -> Result<bool, ApiError> {
         self.upstreams.proxy.has_upstream(repository.as_str()).await.map_err(in_api)
+    }
+
+    async fn grouping(&self, repository: &Repository) -> Result<Grouping, ApiError> {
+        self.upstreams.proxy.grouping(repository.as_str()).await.map_err(in_api)
     }
 
     async fn freeze_upstream(&self, source: &Repository, copy: &Repository) -> Result<(), ApiError> {

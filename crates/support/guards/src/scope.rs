@@ -10,7 +10,7 @@ pub(crate) const REGISTRY: &str = "**";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope<'a> {
-    /// As in an access rule. Only administrators change these.
+    /// As in an access rule.
     Pattern(&'a str),
     Team(&'a str),
     /// In full, such as `artifacts/npm/shop`.
@@ -55,6 +55,15 @@ impl<'a> Scope<'a> {
         match self {
             Self::Team(team) => format!("team:{team}"),
             Self::Pattern(name) | Self::Repository(name) => name.to_owned(),
+        }
+    }
+
+    /// Whether it means the repository with this full name, which `team` owns.
+    pub fn covers(self, repository: &str, team: Option<&str>) -> bool {
+        match self {
+            Self::Pattern(pattern) => names_repository(pattern, repository),
+            Self::Team(name) => team == Some(name),
+            Self::Repository(name) => name == repository,
         }
     }
 

@@ -3,7 +3,7 @@
 use gossamer_events::Sequence;
 
 use super::history::{HistoryOf, HistoryRow};
-use super::resources::{ResourceRow, ResourcesVersion};
+use super::resources::{ResourceRow, ResourceUpdate, ResourcesVersion};
 use crate::Error;
 use crate::quota::{Limit, Usage, UsageRow};
 
@@ -11,6 +11,8 @@ pub(crate) trait ManagementCatalog {
     fn resources_version(&self) -> Result<ResourcesVersion, Error>;
 
     fn resources(&self) -> Result<Vec<ResourceRow>, Error>;
+
+    fn resource_update(&self, known: ResourcesVersion) -> Result<Option<ResourceUpdate>, Error>;
 
     fn verdicts(&self, key: &str) -> Result<Option<String>, Error>;
 

@@ -37,6 +37,36 @@ async fn a_change_of_resources_is_made_only_in_the_state_that_it_was_checked_aga
 }
 
 #[tokio::test]
+async fn an_update_leads_from_each_known_version_to_the_latest_and_from_no_other() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let mut seen = Vec::new();
+    for (name, record) in
+        [("a", Some("1")), ("b", Some("1")), ("a", None), ("a", Some("2")), ("b", None), ("c", Some("1"))]
+    {
+        let present = registry.resources_version().await.unwrap();
+        assert!(registry.change_resources(change(present, name, record)).await.unwrap());
+        seen.push(registry.resources().await.unwrap());
+    }
+
+    let mut latest = seen.last().unwrap().clone();
+    latest.sort_by_key(|row| (row.kind.clone(), row.name.clone()));
+    for mut rows in seen {
+        let update = registry.resource_update(ResourcesVersion::of(&rows)).await.unwrap().unwrap();
+        assert_eq!(update.version, ResourcesVersion::of(&latest));
+        rows.retain(|row| !update.deleted.contains(&(row.kind.clone(), row.name.clone())));
+        rows.retain(|row| update.written.iter().all(|new| (&new.kind, &new.name) != (&row.kind, &row.name)));
+        rows.extend(update.written);
+        rows.sort_by_key(|row| (row.kind.clone(), row.name.clone()));
+        assert_eq!(rows, latest);
+    }
+
+    // A core knows such a version if the database was put back, and has been changed since.
+    let lost = ResourceRow { revision: ResourcesVersion::of(&latest).newest() - 1, ..latest[0].clone() };
+    assert_eq!(registry.resource_update(ResourcesVersion::of(&[lost])).await.unwrap(), None);
+}
+
+#[tokio::test]
 async fn events_are_recorded_once_and_read_with_what_came_before() {
     let fixture = Fixture::new().await;
     let registry = &fixture.registry;

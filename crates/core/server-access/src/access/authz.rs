@@ -17,7 +17,7 @@ use tokio::sync::Semaphore;
 
 use super::blobs::BlobsOnly;
 use super::index::RuleIndex;
-use super::readers::Readers;
+use super::readers::{Readers, ReadersRule};
 use super::settings::{Right, Rule, Settings};
 use super::teams::RoleRule;
 use super::{Action, Mode, Principal};
@@ -54,7 +54,7 @@ pub(super) struct Question<'a> {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Grants<'a> {
     pub(super) rules: &'a [Rule],
-    pub(super) readers: &'a [Rule],
+    pub(super) readers: &'a [ReadersRule],
     pub(super) roles: &'a [RoleRule],
     /// No part of the data: the input leaves these out.
     pub(super) closed_namespaces: &'a [String],
@@ -133,7 +133,8 @@ impl Authz {
         let needs_second = !is_built_in && !readers.is_empty();
         let without_readers = needs_second.then(|| trust(Grants { readers: &[], ..grants })).transpose()?;
         let of_roles = roles.iter().map(|role| &role.rule);
-        let all: Vec<Rule> = rules.iter().chain(readers).chain(of_roles).cloned().collect();
+        let of_readers = readers.iter().map(|shared| &shared.rule);
+        let all: Vec<Rule> = rules.iter().chain(of_readers).chain(of_roles).cloned().collect();
         let is_opt_in = |line: &str| line.split_whitespace().eq(["gossamer_configure", ":=", "true"]);
         let knows_configure = module.lines().any(is_opt_in);
         let built_in = || Self::compile(policies.clone(), MODULE.to_owned(), settings, grants).map(Box::new);
@@ -222,7 +223,8 @@ impl Grants<'_> {
         let of_role = |role: &RoleRule| {
             if settings.policy.is_some() { json!(role.for_own_policy()) } else { json!(role) }
         };
-        let rules = self.rules.iter().chain(self.readers).map(|rule| json!(rule));
+        let of_readers = self.readers.iter().map(|shared| &shared.rule);
+        let rules = self.rules.iter().chain(of_readers).map(|rule| json!(rule));
         let written = rules.chain(self.roles.iter().map(of_role));
         json!({
             "open": settings.mode == Mode::Open,

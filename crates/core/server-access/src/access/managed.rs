@@ -8,6 +8,7 @@ use gossamer_oci::RepositoryName;
 
 use super::authz::{self, Question};
 use super::principal::LDAP;
+use super::readers::ReadersRule;
 use super::settings::{Rule, Settings};
 use super::teams::{Role, Teams};
 use super::{Access, Action, AuthzError, Principal, Refusal, User, UserKind, lint, user};
@@ -28,8 +29,8 @@ pub struct Managed {
     /// The names of deleted users, for which `${user}` no longer stands.
     pub closed_namespaces: Vec<String>,
     pub rules: Vec<Rule>,
-    /// A rule for each repository of a plugin that has readers, with the one pattern `NAME/**`.
-    pub readers: Vec<Rule>,
+    /// Those rules for readers that the policy must not read for every question. The others are among `rules`.
+    pub readers: Vec<ReadersRule>,
     pub teams: Teams,
     /// The resources that cannot be read, one sentence each.
     pub unreadable: Vec<String>,
@@ -45,6 +46,16 @@ pub struct Files {
 // === impl Managed ===
 
 impl Managed {
+    /// Lets these pull from the repository with this name, or from all that match this pattern. `teams` must be complete.
+    pub fn add_readers(&mut self, name: &str, readers: &[String]) {
+        let shared = ReadersRule::new(name, self.teams.share(name, readers.to_vec()));
+        if shared.is_exact() {
+            self.rules.push(shared.rule);
+        } else {
+            self.readers.push(shared);
+        }
+    }
+
     pub(super) fn is_temporary(&self, account: &Account) -> bool {
         self.temporary.contains(account.name.as_str())
     }
@@ -127,8 +138,8 @@ impl Access {
         let mut names: BTreeSet<_> = managed.teams.members(team).collect();
         // Only a sign-in tells all groups of such a member, so it may be in any that has been given a right.
         if names.iter().any(|name| ["group/", "oidc/", LDAP].iter().any(|kind| name.starts_with(kind))) {
-            let pattern = format!("{repository}/**");
-            let readers = managed.readers.iter().filter(|rule| rule.repositories.contains(&pattern));
+            let readers = managed.readers.iter().filter(|shared| shared.covers(repository.as_str()));
+            let readers = readers.map(|shared| &shared.rule);
             let named = readers.chain(&managed.rules).flat_map(|rule| &rule.principals);
             names.extend(named.filter(|name| name.starts_with("group/")));
         }

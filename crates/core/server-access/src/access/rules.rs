@@ -81,6 +81,7 @@ impl Rules {
             return Ok(Self { managed, stand_in, ..self.clone() });
         }
         let rules = &managed.rules;
+        let readers = managed.readers.iter().map(|shared| &shared.rule);
         let grants = Grants {
             rules,
             readers: &managed.readers,
@@ -91,8 +92,7 @@ impl Rules {
             authz: Arc::new(self.authz.with_rules(&self.settings, grants)?),
             memo: Arc::default(),
             has_observers: rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
-            is_partly_public: self.settings.is_partly_public(rules)
-                || self.settings.is_partly_public(&managed.readers),
+            is_partly_public: self.settings.is_partly_public(rules.iter().chain(readers)),
             managed,
             stand_in,
             ..self.clone()

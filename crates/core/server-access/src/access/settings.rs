@@ -148,8 +148,8 @@ impl Settings {
         }
     }
 
-    pub(super) fn is_partly_public(&self, rules: &[Rule]) -> bool {
-        let mut principals = rules.iter().flat_map(|rule| &rule.principals);
+    pub(super) fn is_partly_public<'a>(&self, rules: impl Iterator<Item = &'a Rule>) -> bool {
+        let mut principals = rules.flat_map(|rule| &rule.principals);
         self.mode == Mode::Private && principals.any(|name| name == "anonymous")
     }
 }

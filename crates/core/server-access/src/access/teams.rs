@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use gossamer_guards::{Scope, names_repository};
 use gossamer_registry::management::OwnedNames;
 use serde::{Deserialize, Serialize};
 
@@ -69,8 +70,10 @@ pub struct Teams {
     members: BTreeMap<String, BTreeMap<String, Role>>,
     robots: HashMap<String, Robot>,
     rules: Vec<RoleRule>,
-    /// The readers among robots, by the pattern of each repository's rule for its readers.
+    /// The readers among robots, by the name of each repository.
     shared: HashMap<String, HashSet<String>>,
+    /// The same for each pattern.
+    shared_by_pattern: Vec<(String, HashSet<String>)>,
 }
 
 /// What a team owns unless an administrator says otherwise. `has_names` is the default `team-names`.
@@ -165,39 +168,36 @@ impl Teams {
         self.members.insert(name, members);
     }
 
-    /// Puts the members of each team in its place in the rule for a repository's readers, and lets the robots among
-    /// them leave their team for that repository. No other rule does that.
-    pub fn share(&mut self, mut readers: Rule) -> Rule {
-        let teams: BTreeSet<_> =
-            readers.principals.extract_if(.., |reader| reader.starts_with(TEAM)).collect();
+    /// Returns the readers of a repository or a pattern with the members of each team in its place, and lets the robots
+    /// among them leave their team for those repositories. No rule does that.
+    pub(super) fn share(&mut self, name: &str, mut readers: Vec<String>) -> Vec<String> {
+        let teams: BTreeSet<_> = readers.extract_if(.., |reader| reader.starts_with(TEAM)).collect();
         let members = teams.iter().filter_map(|team| self.members.get(team.strip_prefix(TEAM)?));
-        readers.principals.extend(members.flat_map(BTreeMap::keys).cloned());
+        readers.extend(members.flat_map(BTreeMap::keys).cloned());
         let has_robots = |reader: &&String| self.robots.contains_key(*reader) || *reader == AUTHENTICATED;
-        let robots: HashSet<_> = readers.principals.iter().filter(has_robots).cloned().collect();
-        if let Some(pattern) = readers.repositories.first().filter(|_| !robots.is_empty()) {
-            self.shared.insert(pattern.clone(), robots);
+        let robots: HashSet<_> = readers.iter().filter(has_robots).cloned().collect();
+        match Scope::of(name) {
+            _ if robots.is_empty() => {}
+            Scope::Pattern(_) => self.shared_by_pattern.push((name.to_owned(), robots)),
+            Scope::Repository(_) | Scope::Team(_) => {
+                self.shared.entry(name.to_owned()).or_default().extend(robots);
+            }
         }
-        for reader in readers.principals.iter_mut().filter(|reader| *reader == WITHOUT_TEAM_ROBOTS) {
+        for reader in readers.iter_mut().filter(|reader| *reader == WITHOUT_TEAM_ROBOTS) {
             AUTHENTICATED.clone_into(reader);
         }
         readers
     }
 
     fn is_shared_with(&self, robot: &str, question: &Question<'_>) -> bool {
-        let is_pull = question.action == Action::Pull && question.right.is_none();
-        let Some(name) = question.whole_repository().filter(|_| is_pull) else { return false };
-        let has_robot = |pattern: &str| {
-            self.shared.get(pattern).is_some_and(|it| it.contains(robot) || it.contains(AUTHENTICATED))
-        };
-        if name.starts_with("artifacts/") {
-            return has_robot(&format!("{name}/**"));
+        if question.action != Action::Pull || question.right.is_some() {
+            return false;
         }
-        // The readers of a cache have all images below its prefix.
-        has_robot(name)
-            || name
-                .match_indices('/')
-                .filter_map(|(end, _)| name.get(..end))
-                .any(|it| has_robot(&format!("{it}/**")))
+        let Some(name) = question.whole_repository() else { return false };
+        let has_robot = |robots: &HashSet<String>| robots.contains(robot) || robots.contains(AUTHENTICATED);
+        let mut patterns = self.shared_by_pattern.iter();
+        self.shared.get(name).is_some_and(has_robot)
+            || patterns.any(|(pattern, robots)| has_robot(robots) && names_repository(pattern, name))
     }
 
     pub(super) fn members(&self, team: &str) -> impl Iterator<Item = &String> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use gossamer_guards::Guard;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -23,7 +24,8 @@ requests! {
     /// A repository that has no settings reads as its name alone.
     #[serde(default)]
     struct RepositoryResource {
-        /// Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
+        /// Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix. A pattern and `team:NAME` have only
+        /// `readers`, `keep` and the setting `immutable`.
         name: String,
         /// Principals who may pull besides those that teams and rules name, such as `authenticated` or `anonymous`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -40,12 +42,31 @@ requests! {
         /// cache of images, such as `default_namespace`.
         #[serde(skip_serializing_if = "BTreeMap::is_empty")]
         settings: BTreeMap<String, Value>,
+        /// Only for a `PUT`: the guard of the same name, or `NAME/**` for a cache or a group of images. Both change, or neither.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        guard: Option<Box<Guard>>,
+        /// Only read: what the repository gets from patterns and from its team.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        inherited: Vec<InheritedRules>,
         /// As for a user.
         #[serde(skip_serializing_if = "Option::is_none")]
         revision: Option<String>,
         /// Only read: `catalog`.
         #[serde(skip_serializing_if = "Option::is_none")]
         source: Option<String>,
+    }
+
+    /// Readers and immutable tags add to a repository's own. Only the one clean-up that applies is listed.
+    #[serde(default)]
+    struct InheritedRules {
+        /// A pattern, or `team:NAME`.
+        from: String,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        readers: Vec<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        keep: Option<KeepRule>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        immutable: Vec<String>,
     }
 
     /// A secret that is left out stays, for as long as the URL has the same scheme, host and port.

@@ -31,7 +31,7 @@ impl Images {
     pub(super) fn of(resources: &Resources) -> Option<Self> {
         let in_force = resources.in_force();
         let images = Self { layout: in_force.layout(), immutable: in_force.immutable() };
-        (images.layout.has_groups() || images.layout.has_hosts() || !images.immutable.0.is_empty())
+        (images.layout.has_groups() || images.layout.has_hosts() || !images.immutable.is_empty())
             .then_some(images)
     }
 
@@ -78,7 +78,7 @@ pub(super) fn provide(router: Router, resources: &Arc<Resources>, is_for_clients
         {
             images.provide_to(&mut request, is_for_clients);
         }
-        // The readers of a repository end with it, at whichever listener it is deleted.
+        // The settings of a repository end with it, at whichever listener it is deleted.
         if request.method() == http::Method::DELETE {
             request.extensions_mut().insert(Arc::clone(&resources));
         }

@@ -168,6 +168,11 @@ fn check_documents(wanted: &[Document]) -> Result<(), Error> {
             return Err(Error::too_many(kind));
         }
     }
+    if let Some(repository) = wanted.iter().filter_map(Document::as_repository).find(|it| it.guard.is_some())
+    {
+        let misplaced = Error::invalid("in a file, its guard belongs among `guards`");
+        return Err(misplaced.about(Kind::Repository, &repository.name));
+    }
     let Some(document) = wanted.iter().find(|document| document.has_secret()) else { return Ok(()) };
     let advice = match document.kind() {
         Kind::Repository => "keep secrets out of files: set it with `gossamer repo set` afterwards",

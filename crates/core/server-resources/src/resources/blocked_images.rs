@@ -103,7 +103,7 @@ impl Resources {
         guard: &str,
         block: &Block,
     ) -> Result<BTreeSet<Digest>, Error> {
-        if !self.may_look_into(guard, &block.package) {
+        if !may_look_into(state, guard, &block.package) {
             return Ok(BTreeSet::new());
         }
         for repository in places(state, &block.package) {
@@ -112,18 +112,6 @@ impl Resources {
             }
         }
         Ok(BTreeSet::new())
-    }
-
-    /// A guard's readers see the digests, so only an administrator's guard gets those of a repository outside it.
-    fn may_look_into(&self, guard: &str, repository: &str) -> bool {
-        match Scope::of(guard) {
-            Scope::Pattern(_) => true,
-            Scope::Team(team) => {
-                let shares = self.registry.team_shares();
-                shares.owner(repository).is_some_and(|share| share.team.as_str() == team)
-            }
-            Scope::Repository(own) => own == repository,
-        }
     }
 
     async fn find_image(&self, repository: &RepositoryName, block: &Block) -> Result<Option<Digest>, Error> {
@@ -160,7 +148,7 @@ impl Resources {
         Ok(digests)
     }
 
-    async fn find_manifest(
+    pub(super) async fn find_manifest(
         &self,
         repository: &RepositoryName,
         reference: &Reference,
@@ -172,6 +160,16 @@ impl Resources {
             Err(error) => Err(error.into()),
         }
     }
+}
+
+/// A guard's readers see the digests, so only an administrator's guard gets those of a repository outside it.
+fn may_look_into(state: &State, guard: &str, repository: &str) -> bool {
+    if let Scope::Repository(own) = Scope::of(guard) {
+        return own == repository;
+    }
+    let shares = state.shares();
+    let Some(team) = Kind::Guard.team(guard, &shares) else { return true };
+    state.is_administered(Kind::Guard, guard) || Kind::Repository.team(repository, &shares) == Some(team)
 }
 
 /// The repositories that can store the images of this name: a group's members in their order, and a cache's two spellings.

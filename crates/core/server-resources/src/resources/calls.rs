@@ -38,19 +38,27 @@ impl Resources {
         if wanted.has_secret() {
             self.store_keys().await?;
         }
+        let guard = take_guard(&mut wanted)?;
         let kind = wanted.kind();
         let name = wanted.name();
         // A name alone that resets nothing can only be meant to create the repository.
-        let is_only_name =
-            wanted.is_only_name() && self.read(|view| view.document(kind, name).is_none()).await?;
+        let is_only_name = guard.is_none()
+            && wanted.is_only_name()
+            && self.read(|view| view.document(kind, name).is_none()).await?;
         let writing = Writing::Put(PutOptions { create: creates || is_only_name, force });
-        let report = self.write(client, std::slice::from_ref(&wanted), writing).await?;
+        let all: Vec<_> = [wanted.clone()].into_iter().chain(guard.clone()).collect();
+        let report = self.write(client, &all, writing).await?;
         let document = if kind == Kind::Repository {
             if creates && is_of_format(name) && !self.has_parts(name).await? {
                 let reason = "its plugin takes no settings, so the repository begins with its first upload";
                 return Err(Error::Conflict(reason.to_owned()).about(kind, name));
             }
-            Document::Repository(self.whole_repository(client, name).await?)
+            let mut repository = self.shown_repository(client, name).await?;
+            if let Some(guard) = guard {
+                let stored = self.whole_guard(client, guard.name()).await?;
+                repository.guard = stored.as_guard().cloned().map(Box::new);
+            }
+            Document::Repository(repository)
         } else if kind == Kind::Guard {
             self.whole_guard(client, name).await?
         } else {
@@ -186,4 +194,19 @@ impl Resources {
         let hashed = spawn_blocking(move || HashedPassword::of(&password, Scheme::Argon2id)).await;
         hashed.map_err(|_| Error::Stopping)?.map_err(Error::invalid)
     }
+}
+
+/// The guard that is written together with the settings of a repository.
+fn take_guard(wanted: &mut Document) -> Result<Option<Document>, Error> {
+    let Document::Repository(repository) = wanted else { return Ok(None) };
+    let Some(mut guard) = repository.guard.take() else { return Ok(None) };
+    let name = &repository.name;
+    if guard.name.is_empty() {
+        guard.name.clone_from(name);
+    } else if guard.name != *name && guard.name != format!("{name}/**") {
+        return Err(Error::invalid(format!(
+            "its guard must be named {name:.255}, or {name:.255}/** for a cache or a group"
+        )));
+    }
+    Ok(Some(Document::Guard(guard)))
 }

@@ -50,6 +50,8 @@ pub(super) struct Draft<'a> {
     pub(super) notes: Vec<String>,
     /// The repositories whose settings somebody has enlarged who is no administrator.
     pub(super) grown: Vec<String>,
+    /// The patterns whose settings the change states, also if they stay as they are.
+    pub(super) stated_patterns: BTreeSet<String>,
     /// Whether somebody has signed in with the name of the user that the change deletes.
     pub(super) is_name_bound: bool,
     /// The deleted users whose names another person can get.
@@ -57,6 +59,7 @@ pub(super) struct Draft<'a> {
     before: &'a State,
     after: State,
     edited: BTreeSet<Key>,
+    edited_marks: BTreeSet<(&'static str, String)>,
 }
 
 /// A draft that has passed all checks.
@@ -81,25 +84,6 @@ impl Now {
 impl Caller<'_> {
     pub(super) fn rights_in(&self, repository: &str) -> Rights {
         self.rights.get(repository).copied().unwrap_or_default()
-    }
-
-    /// Comes before anything tells whether the resource exists.
-    pub(super) fn require_writer(&self, kind: Kind, name: &str) -> Result<(), Error> {
-        let (kind, name) = kind.owner(name);
-        match (kind, name.split_once('/')) {
-            (Kind::Guard, _) => {
-                self.require_administrator("change the registry's guards; name your team or a repository")
-            }
-            (Kind::Team, _) => self.require_owner(name),
-            (Kind::User | Kind::Rule, _) => self.require_administrator("change users and rules"),
-            (Kind::Plugin, _) => self.require_administrator("change plugins, which run code"),
-            (Kind::Repository, _) if self.is_administrator || self.rights_in(name).may_configure => Ok(()),
-            (Kind::Repository, _) => Err(Error::lacks_configure(self.name, name)),
-            (Kind::Webhook, Some((team, _))) => self.require_owner(team),
-            (Kind::Webhook, None) => {
-                self.require_administrator("change a webhook that is not called TEAM/NAME")
-            }
-        }
     }
 
     pub(super) fn require_administrator(&self, purpose: &str) -> Result<(), Error> {
@@ -130,11 +114,13 @@ impl<'a> Draft<'a> {
             log_head: 0,
             notes: Vec::new(),
             grown: Vec::new(),
+            stated_patterns: BTreeSet::new(),
             is_name_bound: false,
             released: BTreeSet::new(),
             before,
             after: before.clone(),
             edited: BTreeSet::new(),
+            edited_marks: BTreeSet::new(),
         }
     }
 
@@ -149,6 +135,10 @@ impl<'a> Draft<'a> {
 
     pub(super) fn is_edited(&self, kind: Kind, name: &str) -> bool {
         self.edited.contains(&(kind, name.to_owned()))
+    }
+
+    pub(super) fn edited(&self, kind: Kind) -> Vec<String> {
+        self.edited.iter().filter(|(edited, _)| *edited == kind).map(|(_, name)| name.clone()).collect()
     }
 
     pub(super) fn has_edits(&self) -> bool {
@@ -167,17 +157,19 @@ impl<'a> Draft<'a> {
 
     pub(super) fn set(&mut self, kind: Kind, name: &str, record: Option<Record>) {
         let key = (kind, name.to_owned());
-        if self.after.entries.get(&key).map(|entry| &*entry.record) == record.as_ref() {
+        if self.after.entry(kind, name).map(|entry| &*entry.record) == record.as_ref() {
             return;
         }
-        match record {
-            // The catalog gives it its revision.
-            Some(record) => {
-                self.after.entries.insert(key.clone(), Entry { revision: 0, record: Arc::new(record) })
-            }
-            None => self.after.entries.remove(&key),
-        };
+        // The catalog gives it its revision.
+        self.after.set(key.clone(), record.map(|record| Entry { revision: 0, record: Arc::new(record) }));
         self.edited.insert(key);
+    }
+
+    pub(super) fn set_mark(&mut self, kind: &'static str, name: &str, record: Option<String>) {
+        if self.after.mark(kind, name) != record.as_deref() {
+            self.after.set_mark(kind, name, record);
+            self.edited_marks.insert((kind, name.to_owned()));
+        }
     }
 
     /// Creates or replaces a resource.
@@ -189,10 +181,7 @@ impl<'a> Draft<'a> {
     ) -> Result<(), Error> {
         let kind = wanted.kind();
         let name = wanted.name();
-        if let Some(wide) = wanted.as_repository().filter(|_| is_wide(name)) {
-            return self.put_wide_rule(caller, wide, wanted.revision());
-        }
-        caller.require_writer(kind, name)?;
+        self.require_writer(caller, kind, name)?;
         self.check_revision(kind, name, wanted.revision())?;
         let put = match wanted {
             Document::User(user) => self.put_user(user, passwords),
@@ -203,6 +192,7 @@ impl<'a> Draft<'a> {
             {
                 Err(Error::invalid("it has the archives of plugins, so it takes no clean-up and no upstream"))
             }
+            Document::Repository(wide) if is_wide(name) => self.put_wide(caller, wide),
             Document::Repository(repository) => self
                 .put_repository(caller, repository)
                 .and_then(|()| self.refuse_guard_named_like_cache(name)),
@@ -211,6 +201,26 @@ impl<'a> Draft<'a> {
             Document::Plugin(plugin) => self.put_plugin(plugin),
         };
         put.map_err(|error| error.about(kind, name))
+    }
+
+    /// Comes before anything tells whether the resource exists.
+    pub(super) fn require_writer(&self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
+        match kind {
+            Kind::Repository | Kind::Guard if is_wide(name) => self.require_wide_writer(caller, kind, name),
+            Kind::Repository | Kind::Guard
+                if caller.is_administrator || caller.rights_in(name).may_configure =>
+            {
+                Ok(())
+            }
+            Kind::Repository | Kind::Guard => Err(Error::lacks_configure(caller.name, name)),
+            Kind::Team => caller.require_owner(name),
+            Kind::User | Kind::Rule => caller.require_administrator("change users and rules"),
+            Kind::Plugin => caller.require_administrator("change plugins, which run code"),
+            Kind::Webhook => match name.split_once('/') {
+                Some((team, _)) => caller.require_owner(team),
+                None => caller.require_administrator("change a webhook that is not called TEAM/NAME"),
+            },
+        }
     }
 
     pub(super) fn check_revision(&self, kind: Kind, name: &str, expected: Option<&str>) -> Result<(), Error> {
@@ -232,7 +242,7 @@ impl<'a> Draft<'a> {
     /// A person's name is released. A team's webhooks, its guard and its clean-up go with it, and its repositories stay.
     pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
         if matches!(kind, Kind::Webhook | Kind::Plugin) {
-            caller.require_writer(kind, name)?;
+            self.require_writer(caller, kind, name)?;
         } else {
             caller.require_administrator("delete users, teams and rules")?;
         }
@@ -305,28 +315,36 @@ impl<'a> Draft<'a> {
 
     pub(super) fn finish(mut self) -> Result<Outcome, Error> {
         self.note_owners_by_groups();
+        self.end_readers_of_lost_patterns();
+        self.hand_over_removed_guards();
+        self.note_unknown_readers();
         let teams = self.edited.iter().filter(|(kind, _)| *kind == Kind::Team);
         self.check_among_others(&teams.map(|(_, name)| name.as_str()).collect::<Vec<_>>())?;
         self.check_members_exist()?;
         self.check_webhooks()?;
         self.check_room_of_teams()?;
-        if self.after.caches() != self.before.caches() {
-            checks::among_caches(&self.after.caches())?;
-        }
-        if self.has_edits_of(Kind::Repository) {
+        if self.after.stale.layout {
+            if self.after.caches() != self.before.caches() {
+                checks::among_caches(&self.after.caches())?;
+            }
             self.check_image_layout()?;
         }
         for kind in Kind::ALL {
-            let count = self.after.of_kind(kind).count();
-            if count > kind.count_max() && count > self.before.of_kind(kind).count() {
+            let count = self.after.count(kind);
+            if count > kind.count_max() && count > self.before.count(kind) {
                 return Err(Error::too_many(kind));
             }
         }
+
         let write = |(kind, name): &Key| {
             let record = self.after.entry(*kind, name).map(|entry| entry.record.text());
             ResourceWrite { kind: kind.word(), name: name.clone(), record }
         };
-        let writes = self.edited.iter().map(write).collect();
+        let mut writes: Vec<_> = self.edited.iter().map(write).collect();
+        for &(kind, ref name) in &self.edited_marks {
+            let record = self.after.mark(kind, name).map(str::to_owned);
+            writes.push(ResourceWrite { kind, name: name.clone(), record });
+        }
         let changes = self.edited.iter().filter_map(|(kind, name)| self.change(*kind, name)).collect();
         let mut users = self.edited.iter().filter_map(|(_, name)| self.after.user(name));
         let ends_this_second = users.any(|user| user.enabled_at == Some(self.now.seconds));

@@ -63,6 +63,8 @@ pub(super) struct FormatPart {
     /// None for a plugin that has no such call.
     settings: Option<Settings>,
     keep: api::KeepRule,
+    /// The pattern or the team whose clean-up the format applies, for lack of one of its own.
+    pub(super) keeps_by: Option<String>,
     /// See [`PutOptions::force`](super::PutOptions::force).
     force: bool,
 }
@@ -92,7 +94,8 @@ impl FormatPart {
         }
         let settings = read_settings(client, &repository).await?;
         let retention = find(client, &repository, RETENTION, json!({})).await?;
-        Ok(Self { settings, keep: keep_of(&retention)?, repository, force })
+        let keeps_by = retention.get("inherited_from").and_then(Value::as_str).map(str::to_owned);
+        Ok(Self { settings, keep: keep_of(&retention)?, keeps_by, repository, force })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -205,6 +208,11 @@ impl FormatPart {
         present.zip(self.settings.as_ref()).is_some_and(|(present, read)| present.revision != read.revision)
     }
 
+    fn is_group(&self) -> bool {
+        let members = self.values().and_then(|values| values.get("includes")?.as_array());
+        members.is_some_and(|members| !members.is_empty())
+    }
+
     async fn put(&self, client: &dyn Client, path: &'static str, fields: Value) -> Result<Value, Error> {
         let fields = with_force(fields, self.force && path == SETTINGS);
         client.call(FormatCall { method: "PUT", repository: &self.repository, path, fields }).await
@@ -226,6 +234,11 @@ impl FormatChange {
     ) -> Result<Vec<String>, Error> {
         let Self { before, after, creates } = self;
         let mut warnings = Vec::new();
+        // The format has checked the clean-up for a repository that is no group yet, and would refuse it for an empty group.
+        let keep_comes_first = after.is_group() && !before.is_group();
+        if keep_comes_first {
+            self.save_keep(client, has_changed).await?;
+        }
         if let Some(Settings { settings, revision, .. }) = &after.settings
             && (*creates || before.values() != after.values())
         {
@@ -237,11 +250,18 @@ impl FormatChange {
             warnings = serde_json::from_value::<Settings>(answer?).map(|it| it.warnings).unwrap_or_default();
             *has_changed = true;
         }
-        if before.keep != after.keep {
-            after.put(client, RETENTION, json!({ "keep": after.keep })).await?;
-            *has_changed = true;
+        if !keep_comes_first {
+            self.save_keep(client, has_changed).await?;
         }
         Ok(warnings)
+    }
+
+    async fn save_keep(&self, client: &dyn Client, has_changed: &mut bool) -> Result<(), Error> {
+        if self.before.keep != self.after.keep {
+            self.after.put(client, RETENTION, json!({ "keep": self.after.keep })).await?;
+            *has_changed = true;
+        }
+        Ok(())
     }
 }
 

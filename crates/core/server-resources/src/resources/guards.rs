@@ -16,6 +16,7 @@ const BYTES_MAX: usize = 1 << 20;
 
 /// The guards in the catalog of a backup.
 pub struct RecordedGuards {
+    stored: Vec<Guard>,
     guards: GuardSet,
     shares: TeamShares,
 }
@@ -30,7 +31,12 @@ impl RecordedGuards {
             shares.extend(serde_json::from_str::<Team>(record)?.share(name));
         }
         let by_name = guards.iter().map(|guard| (guard.name.as_str(), Some(guard))).collect();
-        Ok(Self { guards: GuardSet::new(&by_name), shares: TeamShares::new(shares) })
+        Ok(Self { guards: GuardSet::new(&by_name), shares: TeamShares::new(shares), stored: guards })
+    }
+
+    /// The repository's own, as it was stored.
+    pub fn of(&self, repository: &str) -> Option<&Guard> {
+        self.stored.iter().find(|guard| guard.name == repository)
     }
 
     pub fn covering(&self, repository: &str) -> Vec<Guard> {
@@ -116,7 +122,7 @@ impl Draft<'_> {
         let state = self.view().state;
         let guards = state.of_kind(Kind::Guard).filter_map(|(name, _)| state.guard(name));
         let mut dependent = guards.filter(|other| other.judges_flaws() && may_depend(other));
-        if dependent.all(|other| caller.require_writer(Kind::Guard, &other.name).is_ok()) {
+        if dependent.all(|other| self.require_writer(caller, Kind::Guard, &other.name).is_ok()) {
             return Ok(());
         }
         caller
@@ -152,6 +158,33 @@ fn formats(guard: &Guard) -> BTreeSet<&str> {
     let waived = guard.waivers.iter().map(|it| it.format.as_str());
     let named = guard.blocks.iter().map(|it| it.format.as_str()).chain(waived);
     named.filter(|format| *format != IMAGE).chain(own).collect()
+}
+
+/// The latest guard, with all that the earlier one has refused, and only the waivers that both have.
+pub(super) fn tightened(earlier: Guard, latest: &Guard) -> Guard {
+    let mut guard = latest.clone();
+    guard.waivers.retain(|waiver| earlier.waivers.contains(waiver));
+    if !earlier.refuse.is_empty() {
+        let had_none = guard.refuse.is_empty();
+        guard.only_fixed = earlier.only_fixed && (had_none || guard.only_fixed);
+        guard.only_packages = earlier.only_packages && (had_none || guard.only_packages);
+        guard.also_published |= earlier.also_published;
+    }
+    guard.refuse.extend(earlier.refuse);
+    let lifted = earlier.blocks.into_iter().filter(|block| !latest.blocks.iter().any(|it| it.is_same(block)));
+    guard.blocks.extend(lifted);
+    if !earlier.signers.is_empty() {
+        guard.report_unsigned =
+            earlier.report_unsigned && (guard.signers.is_empty() || guard.report_unsigned);
+    }
+    guard.signers = trusted_by_both(earlier.signers, guard.signers);
+    guard.scanners = trusted_by_both(earlier.scanners, guard.scanners);
+    guard
+}
+
+/// An empty set would demand no key at all, so of two sets without a common key the latest counts.
+fn trusted_by_both(earlier: BTreeSet<String>, latest: BTreeSet<String>) -> BTreeSet<String> {
+    [&earlier & &latest, latest, earlier].into_iter().find(|keys| !keys.is_empty()).unwrap_or_default()
 }
 
 /// Leaves out the blocks and waivers that both have, or each change would record thousands.

@@ -1,34 +1,29 @@
 //! Keeps a change of teams, or the end of a rule or a cache, from putting stored content under a clean-up of which nobody has seen the list.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use gossamer_events::owner_key;
 use gossamer_registry::clean_up::KeepRules;
 
 use super::state::State;
-use super::{Error, InForce, Resources};
+use super::{Error, Resources};
 
 /// How many repositories a refusal names.
 const NAMED_MAX: usize = 10;
 
 impl Resources {
     /// A rule that the same change sets is not meant here, since its plan says what it deletes.
-    pub(super) async fn refuse_unseen_clean_ups(
-        &self,
-        present: &Arc<State>,
-        next: &State,
-    ) -> Result<(), Error> {
+    pub(super) async fn refuse_unseen_clean_ups(&self, present: &State, next: &State) -> Result<(), Error> {
         let owned = |state: &State| {
             Vec::from_iter(
                 state.teams().map(|(name, team)| (name.to_owned(), team.document(name, None).repositories)),
             )
         };
-        let before = InForce(Arc::clone(present)).keep_rules();
+        let before = present.wide_keep_rules();
         if before.wide.is_empty() {
             return Ok(());
         }
-        let after = InForce(Arc::new(next.clone())).keep_rules();
+        let after = next.wide_keep_rules();
         let ends_rule = before.wide.keys().any(|name| !after.wide.contains_key(name));
         let ends_cache = before.caches.iter().any(|prefix| !after.caches.contains(prefix));
         if !ends_rule && !ends_cache && owned(present) == owned(next) {
@@ -43,7 +38,8 @@ impl Resources {
             let has_content =
                 rows.iter().filter(|row| row.pushed.is_some() && !row.name.as_str().contains("/gossamer."));
             let names = has_content.map(|row| owner_key(&row.name));
-            gained.extend(names.filter(|name| gains_rule(&before, &after, name)).map(str::to_owned));
+            let without_own = names.filter(|name| next.repository(name).is_none_or(|it| it.keep.is_none()));
+            gained.extend(without_own.filter(|name| gains_rule(&before, &after, name)).map(str::to_owned));
         }
         let mut unseen = Vec::new();
         for name in gained {
@@ -68,8 +64,7 @@ impl Resources {
 
 fn gains_rule(before: &KeepRules, after: &KeepRules, name: &str) -> bool {
     let Some((scope, rule)) = after.inherited(name) else { return false };
-    !after.by_name.contains_key(name)
-        && !rule.keeps_all()
+    !rule.keeps_all()
         && before.wide.get(scope) == Some(rule)
         && before.inherited(name).is_none_or(|(_, earlier)| earlier != rule)
 }

@@ -7,9 +7,10 @@ use gossamer_server_api::api;
 use gossamer_settings::images::{ImageSettings, Layout, NOTES};
 use serde_json::Value;
 
+use super::aspects::Aspect;
 use super::draft::{Caller, Draft};
 use super::formats::Client;
-use super::repositories::{is_of_format, parse_name};
+use super::repositories::parse_name;
 use super::state::State;
 use super::{Error, Kind, Resources};
 
@@ -17,24 +18,22 @@ use super::{Error, Kind, Resources};
 const GROUPS_MAX: usize = 256;
 
 impl State {
-    fn image_settings(&self) -> impl Iterator<Item = (&str, ImageSettings)> {
-        let of_images =
-            self.repositories().filter(|(name, it)| !is_of_format(name) && !it.settings.is_empty());
-        of_images.map(|(name, repository)| (name, repository.of_images()))
-    }
-
     pub(super) fn image_layout(&self) -> Layout {
         let mut layout = Layout::default();
         for cache in self.caches() {
             layout.add_cache(&cache.name, cache.settings.get("default_namespace").and_then(Value::as_str));
         }
-        self.image_settings().for_each(|(name, settings)| layout.add(name, &settings));
+        for (name, repository) in self.repositories_with(Aspect::Prefix) {
+            layout.add(name, &repository.of_images());
+        }
         layout
     }
 
     pub(super) fn immutable_rules(&self) -> ImmutableRules {
-        let set = self.image_settings().filter(|(_, settings)| !settings.immutable.is_empty());
-        ImmutableRules(set.map(|(name, settings)| (name.to_owned(), settings.immutable)).collect())
+        let having = self.repositories_with(Aspect::Immutable);
+        ImmutableRules::new(
+            having.map(|(name, repository)| (name.to_owned(), repository.of_images().immutable)),
+        )
     }
 }
 

@@ -7,7 +7,7 @@ use gossamer_registry::immutable::ImmutableRules;
 use gossamer_server_api::api;
 use gossamer_settings::images::Layout;
 
-use super::repositories::is_of_format;
+use super::aspects::Aspect;
 use super::state::{Kind, Record, State};
 
 /// Cheap to clone. A secret is missing if none was given, or if this core lacks its key.
@@ -54,18 +54,9 @@ impl InForce {
 
     /// The clean-up of repositories of images, of caches by their prefixes, and of patterns and teams.
     pub fn keep_rules(&self) -> KeepRules {
-        let caches = self.caches().into_iter();
-        let mut rules = KeepRules {
-            caches: caches.map(|cache| cache.name).collect(),
-            forbids_deletes: self.0.defined.forbids_deletes,
-            immutable: self.immutable(),
-            ..KeepRules::default()
-        };
+        let mut rules = self.0.wide_keep_rules();
         for (name, repository) in self.0.repositories() {
             repository.keep.iter().for_each(|keep| rules.set(name, keep.clone()));
-        }
-        if !rules.wide.is_empty() || !rules.immutable.0.is_empty() {
-            rules.teams = Arc::new(self.0.shares());
         }
         rules
     }
@@ -86,9 +77,25 @@ impl InForce {
 }
 
 impl State {
+    /// Without the rules of single repositories and of caches.
+    pub(super) fn wide_keep_rules(&self) -> KeepRules {
+        let mut rules = KeepRules {
+            caches: self.caches().into_iter().map(|cache| cache.name).collect(),
+            forbids_deletes: self.defined.forbids_deletes,
+            immutable: Arc::clone(&self.immutable),
+            ..KeepRules::default()
+        };
+        for (name, repository) in self.repositories_with(Aspect::Wide) {
+            repository.keep.iter().for_each(|keep| rules.set(name, keep.clone()));
+        }
+        if !rules.wide.is_empty() || !rules.immutable.is_empty() {
+            rules.teams = Arc::new(self.shares());
+        }
+        rules
+    }
+
     pub(super) fn caches(&self) -> Vec<api::RepositoryResource> {
-        let of_images = self.repositories().filter(|(name, _)| !is_of_format(name));
-        let caches = of_images.filter_map(|(name, repository)| {
+        let caches = self.repositories_with(Aspect::Prefix).filter_map(|(name, repository)| {
             let upstream = repository.upstream.as_ref()?.opened(name, &self.keys);
             let mut cache = repository.document(name, None);
             cache.upstream = Some(upstream);

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use gossamer_events::snapshot_marks_of_any;
-use gossamer_guards::Scope;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Page;
 use gossamer_registry::clean_up::{Cleaned, KeepRules};
@@ -11,7 +10,7 @@ use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
 
 use super::draft::{Caller, Draft};
-use super::repositories::Repository;
+use super::patterns::require_origins;
 use super::{Error, Kind, Request, Resources};
 
 impl Resources {
@@ -53,7 +52,11 @@ impl Resources {
     pub async fn require_wide_keeper(&self, by: &Principal, name: &str) -> Result<(), Error> {
         self.check_repository_name(name)?;
         let request = Request { is_dry_run: true, ..Request::of(by) };
-        self.change(request, &|draft, caller| draft.require_wide_keeper(caller, name)).await.map(drop)
+        let check = |draft: &mut Draft<'_>, caller: &Caller<'_>| {
+            draft.require_writer(caller, Kind::Repository, name)?;
+            draft.require_team_of(name)
+        };
+        self.change(request, &check).await.map(drop)
     }
 
     /// Sentences for the plan of a change, if its rule deletes anything.
@@ -85,62 +88,4 @@ impl Resources {
             tags => Ok(!tags?.is_empty()),
         }
     }
-}
-
-impl Draft<'_> {
-    /// The settings of a pattern or a team are only a rule and immutable tags.
-    pub(super) fn put_wide_rule(
-        &mut self,
-        caller: &Caller<'_>,
-        wanted: &api::RepositoryResource,
-        revision: Option<&str>,
-    ) -> Result<(), Error> {
-        let name = wanted.name.as_str();
-        self.require_wide_keeper(caller, name)?;
-        self.check_revision(Kind::Repository, name, revision)?;
-        let invalid = |reason| Error::invalid(reason).about(Kind::Repository, name);
-        let has_others = wanted.settings.keys().any(|key| key != "immutable");
-        if !wanted.readers.is_empty() || wanted.upstream.is_some() || !wanted.logins.is_empty() || has_others
-        {
-            return Err(invalid("a pattern or a team has no setting but keep and immutable".to_owned()));
-        }
-        super::images::check(wanted).map_err(|error| error.about(Kind::Repository, name))?;
-        wanted.keep.iter().try_for_each(|rule| rule.check(false)).map_err(invalid)?;
-        let stored = self.view().state.repository(name).and_then(|stored| stored.keep.as_ref());
-        if let Some(rule) = wanted.keep.as_ref().filter(|rule| stored != Some(rule)) {
-            require_origins(name, rule).map_err(|error| error.about(Kind::Repository, name))?;
-        }
-        let record = Repository::of_rules(wanted).into_record();
-        self.grown.extend((!caller.is_administrator && record.is_some()).then(|| name.to_owned()));
-        self.set(Kind::Repository, name, record);
-        Ok(())
-    }
-
-    /// An owner sets the rule of the team, and those of patterns within its repositories.
-    fn require_wide_keeper(&self, caller: &Caller<'_>, name: &str) -> Result<(), Error> {
-        let state = self.view().state;
-        match Kind::Repository.team(name, &state.shares()) {
-            Some(team) => caller.require_owner(&team)?,
-            None => caller.require_administrator(
-                "set a clean-up or immutable tags for more than one team's repositories",
-            )?,
-        }
-        match Scope::of(name) {
-            Scope::Team(team) if state.team(team).is_none() => Err(Error::unknown(Kind::Team, team)),
-            Scope::Team(_) | Scope::Pattern(_) | Scope::Repository(_) => Ok(()),
-        }
-    }
-}
-
-/// A time is often meant for caches, and the rule of a team or a pattern also covers releases that nobody has seen yet.
-fn require_origins(name: &str, rule: &api::KeepRule) -> Result<(), Error> {
-    let reaches_formats =
-        name.starts_with("team:") || name.starts_with("artifacts/") || name.starts_with('*');
-    if reaches_formats && rule.has_time() && rule.only.is_none() {
-        return Err(Error::invalid(
-            "a rule with a time for many repositories must say what it deletes: add --only fetched to trim caches, --only own, \
-             or --only both",
-        ));
-    }
-    Ok(())
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::formats::Values;
 use super::stamp::Stamp;
 use super::state::State;
-use super::upgrading::mark_of_login;
+use super::upgrading::{CARRIED, mark_of_login};
 use super::upstreams::origin;
 use super::{Document, Kind};
 
@@ -61,8 +61,9 @@ pub(super) fn later_format_settings(present: &Values) -> Option<(String, Value)>
 fn keep_carried_logins(file: &mut api::RepositoryResource, has_mirrors: bool, state: &State) {
     let Some(present) = state.repository(&file.name) else { return };
     let present = present.document(&file.name, None);
-    let is_carried =
-        |server: &api::UpstreamSettings| state.carried.contains(&mark_of_login(&present.name, &server.url));
+    let is_carried = |server: &api::UpstreamSettings| {
+        state.mark(CARRIED, &mark_of_login(&present.name, &server.url)).is_some()
+    };
     let leaves_mirror_alone =
         !has_mirrors && MirrorKind::of(&file.name).is_some() && file.settings.is_empty();
     if leaves_mirror_alone && file.upstream.is_none() {

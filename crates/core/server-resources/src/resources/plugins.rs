@@ -204,7 +204,7 @@ impl Draft<'_> {
         name: &str,
         call: &api::PluginRollout,
     ) -> Result<(), Error> {
-        caller.require_writer(Kind::Plugin, name)?;
+        self.require_writer(caller, Kind::Plugin, name)?;
         self.check_revision(Kind::Plugin, name, call.revision.as_deref())?;
         let present = self.view().state.plugin(name).ok_or_else(|| Error::unknown(Kind::Plugin, name))?;
         let plugin = match (call.step.as_str(), &call.next, &present.next) {

@@ -45,7 +45,7 @@ impl Resources {
         if kind == Kind::Guard {
             if !self.may_see(principal, kind, name).await {
                 return Err(Error::Forbidden(format!(
-                    "{} may neither see nor change the guard of {}: name a team that you own, or a repository that you may \
+                    "{} may neither see nor change the guard of {}: name a team that you own, a pattern within it, or a repository that you may \
                      `configure`",
                     principal.name(),
                     gossamer_guards::Scope::of(name)
@@ -59,7 +59,7 @@ impl Resources {
         if !self.may_see(principal, kind, name).await {
             if is_wide(name) {
                 return Err(Error::Forbidden(format!(
-                    "{} may not see the clean-up of {}: name your team, or a pattern within it",
+                    "{} may not see the rules of {}: name your team, or a pattern within it",
                     principal.name(),
                     gossamer_guards::Scope::of(name)
                 )));
@@ -75,7 +75,7 @@ impl Resources {
             }
             return Err(Error::lacks_configure(&principal.name(), name));
         }
-        Ok(Document::Repository(self.whole_repository(client, name).await?))
+        Ok(Document::Repository(self.shown_repository(client, name).await?))
     }
 
     /// Every name has a guard, which may be empty.
@@ -165,6 +165,9 @@ impl Resources {
     /// variables may have a proxy's password.
     async fn may_see(&self, principal: &Principal, kind: Kind, name: &str) -> bool {
         let role_in = |team| self.access.role_in(principal, team);
+        if self.in_force().0.is_administered(kind, name) {
+            return self.access.may_observe(principal).await;
+        }
         let (kind, name) = kind.owner(name);
         match kind {
             Kind::Webhook => {
@@ -175,11 +178,9 @@ impl Resources {
             Kind::Team if role_in(name).is_some() => true,
             Kind::Repository
                 if is_wide(name)
-                    && self
-                        .registry
-                        .team_shares()
-                        .owner(name)
-                        .is_some_and(|it| self.access.role_in(principal, it.team.as_str()).is_some()) =>
+                    && kind
+                        .team(name, &self.registry.team_shares())
+                        .is_some_and(|team| self.access.role_in(principal, &team).is_some()) =>
             {
                 true
             }
@@ -241,11 +242,42 @@ impl Resources {
         client: &dyn Client,
         name: &str,
     ) -> Result<Box<api::RepositoryResource>, Error> {
+        Ok(self.with_format_part(client, name).await?.0)
+    }
+
+    async fn with_format_part(
+        &self,
+        client: &dyn Client,
+        name: &str,
+    ) -> Result<(Box<api::RepositoryResource>, Option<FormatPart>), Error> {
         let mut document = self.stored_repository(name).await?;
-        if is_of_format(name) {
-            let part = FormatPart::read(client, parse_name(name)?).await;
-            part.map_err(|error| error.about(Kind::Repository, name))?.add_to(&mut document);
+        if !is_of_format(name) {
+            return Ok((document, None));
         }
+        let part = FormatPart::read(client, parse_name(name)?).await;
+        let part = part.map_err(|error| error.about(Kind::Repository, name))?;
+        part.add_to(&mut document);
+        Ok((document, Some(part)))
+    }
+
+    /// Like [`whole_repository`](Self::whole_repository), with what it inherits.
+    pub(super) async fn shown_repository(
+        &self,
+        client: &dyn Client,
+        name: &str,
+    ) -> Result<Box<api::RepositoryResource>, Error> {
+        let (mut document, part) = self.with_format_part(client, name).await?;
+        if is_wide(name) {
+            return Ok(document);
+        }
+        let state = self.in_force().0;
+        let is_group = state.layout.group(name).is_some() || state.layout.group_of(name).is_some();
+        let keeps_by = match part {
+            Some(part) => part.keeps_by,
+            None if document.keep.is_some() || is_group || self.is_snapshot(name).await? => None,
+            None => state.wide_keep_rules().inherited(name).map(|(from, _)| from.to_owned()),
+        };
+        document.inherited = state.inherited(name, keeps_by.as_deref());
         Ok(document)
     }
 

@@ -4,6 +4,7 @@ use gossamer_access::oidc::Issuer;
 use gossamer_server_access::access::Principal;
 use gossamer_server_access::access::managed::Files;
 
+use super::aspects::Aspect;
 use super::draft::Draft;
 use super::state::{Kind, Record};
 use super::{Error, users};
@@ -94,8 +95,8 @@ impl Draft<'_> {
                 left.push(format!("the rule {name} {what}"));
             }
         }
-        for (name, repository) in state.repositories() {
-            if repository.document(name, None).readers.contains(&principal) {
+        for (name, repository) in state.repositories_with(Aspect::Readers) {
+            if repository.readers.contains(&principal) {
                 left.push(format!("the readers of {name} still name {principal}: remove it there"));
             }
         }

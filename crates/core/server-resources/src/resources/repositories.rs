@@ -6,9 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
 use gossamer_registry::clean_up::is_wide;
-use gossamer_server_access::access::Principal;
-use gossamer_server_access::access::settings::{Right, Rule};
-use gossamer_server_access::access::teams::{AUTHENTICATED, TEAM, WITHOUT_TEAM_ROBOTS};
 use gossamer_server_api::api;
 use gossamer_settings::MirrorKind;
 use gossamer_settings::images::ImageSettings;
@@ -16,19 +13,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::draft::{Caller, Draft};
+use super::readers::without_widening;
 use super::secrets::Keyring;
 use super::state::{Kind, Record};
 use super::upstreams::{Upstream, is_only_url, origin};
-use super::users::PRINCIPAL_BYTES_MAX;
-use super::{Document, Error, Request, Resources, checks, images};
+use super::{Document, Error, checks, images};
 
 /// A bundle of a hundred authorities fits.
 const BYTES_MAX: usize = 256 << 10;
-const TEAM_READERS_MAX: usize = 256;
 /// Each has connections of its own.
 const LOGINS_MAX: usize = 16;
-/// More readers are a group.
-const READERS_MAX: usize = 200;
 
 /// What those who are no administrators can store for one team, or for all that no team owns.
 const TEAM_COUNT_MAX: usize = 1_000;
@@ -37,7 +31,7 @@ const TEAM_BYTES_MAX: usize = 4 << 20;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Repository {
-    readers: Vec<String>,
+    pub(super) readers: Vec<String>,
     pub(super) upstream: Option<Upstream>,
     /// For the other servers that the upstream leads to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -128,15 +122,9 @@ impl Repository {
         self.readers.retain(|reader| latest.is_some_and(|latest| latest.readers.contains(reader)));
     }
 
-    /// The rule that lets its readers pull.
-    pub(super) fn for_access(&self, name: &str) -> Option<Rule> {
-        let has_parts = is_of_format(name) || self.upstream.is_some() || self.of_images().is_group();
-        let pattern = if has_parts { format!("{name}/**") } else { name.to_owned() };
-        let mut rule = Rule::default();
-        rule.principals.clone_from(&self.readers);
-        rule.repositories = vec![pattern];
-        rule.actions = vec![Right::Pull];
-        (!self.readers.is_empty()).then_some(rule)
+    /// Whether it is a cache or a group of images, whose settings are for the names below its own.
+    pub(super) fn serves_others(&self, name: &str) -> bool {
+        !is_of_format(name) && (self.upstream.is_some() || self.of_images().is_group())
     }
 
     pub(super) fn document(&self, name: &str, revision: Option<String>) -> api::RepositoryResource {
@@ -150,34 +138,6 @@ impl Repository {
         document.revision = revision;
         document.source = Some("catalog".to_owned());
         document
-    }
-}
-
-// === impl Resources ===
-
-impl Resources {
-    /// Call this after an OCI repository was deleted. If that was the last of a repository, its readers end too, so that
-    /// a later one of that name is private.
-    pub async fn end_readers(&self, deleted: &RepositoryName) -> Result<(), Error> {
-        let name = gossamer_events::owner_key(deleted);
-        let has_own_readers = |repository: &&Repository| {
-            let serves_others =
-                !is_of_format(name) && (repository.upstream.is_some() || repository.of_images().is_group());
-            !repository.readers.is_empty() && !serves_others
-        };
-        if self.refresh().await?.repository(name).filter(has_own_readers).is_none()
-            || (is_of_format(name) && self.has_parts(name).await?)
-        {
-            return Ok(());
-        }
-        let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
-            if let Some(mut repository) = draft.view().state.repository(name).cloned() {
-                repository.readers.clear();
-                draft.set(Kind::Repository, name, repository.into_record());
-            }
-            Ok(())
-        };
-        self.change(Request::of(&Principal::Core), &edit).await.map(drop)
     }
 }
 
@@ -217,15 +177,21 @@ impl Draft<'_> {
         }
         repository.check_servers()?;
         self.require_rights(caller, name, &present, &repository)?;
-        if repository.readers != present.readers {
-            self.check_readers(&repository.readers, &present.readers)?;
-            self.check_shares(name, &repository.readers)?;
-        }
+        self.check_readers(name, &repository.readers, &present.readers)?;
         let keys = state.keys.clone();
         for server in repository.servers() {
             checks::upstream(&server.opened(name, &keys))?;
             self.notes.extend(server.lacks(name, &keys));
         }
+        self.store_repository(caller, name, repository)
+    }
+
+    pub(super) fn store_repository(
+        &mut self,
+        caller: &Caller<'_>,
+        name: &str,
+        repository: Repository,
+    ) -> Result<(), Error> {
         let record = repository.into_record();
         let bytes = record.as_ref().map_or(0, |record| record.text().len());
         if bytes > BYTES_MAX {
@@ -240,50 +206,6 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// The policy matches each as a pattern, also in the requests of other teams, so it gets none from an owner.
-    fn check_readers(&self, readers: &[String], present: &[String]) -> Result<(), Error> {
-        if readers.len() > READERS_MAX {
-            return Err(Error::invalid(format!("it can have {READERS_MAX} readers at most: name a group")));
-        }
-        for reader in readers {
-            if reader.len() > PRINCIPAL_BYTES_MAX || reader.contains(['*', '?', '{', '[', '\\']) {
-                return Err(Error::invalid(format!(
-                    "{reader:.80} cannot be a reader: write a user, a group, a team, authenticated or anonymous, without wildcards"
-                )));
-            } else if !reader.starts_with(TEAM)
-                && reader != WITHOUT_TEAM_ROBOTS
-                && let Some(mistake) = self.files.why_nobody(reader)
-            {
-                return Err(Error::invalid(mistake));
-            } else if let Some(team) = team_of_reader(reader).filter(|_| !present.contains(reader))
-                && self.view().state.team(team).is_none()
-            {
-                return Err(Error::unknown(Kind::Team, team));
-            }
-        }
-        Ok(())
-    }
-
-    /// Each core keeps all members of a team for each time that it is a reader.
-    fn check_shares(&self, name: &str, readers: &[String]) -> Result<(), Error> {
-        let count = |readers: &[String]| readers.iter().filter(|reader| reader.starts_with(TEAM)).count();
-        if count(readers) == 0 {
-            return Ok(());
-        }
-        let state = self.view().state;
-        let shares = state.shares();
-        let Some(owner) = Kind::Guard.team(name, &shares) else { return Ok(()) };
-        let is_other =
-            |other: &str| other != name && Kind::Guard.team(other, &shares).as_ref() == Some(&owner);
-        let others = state.repositories().filter(|(other, _)| is_other(other));
-        if others.map(|(_, other)| count(&other.readers)).sum::<usize>() + count(readers) > TEAM_READERS_MAX {
-            return Err(Error::Conflict(format!(
-                "the repositories of one team can name teams as readers {TEAM_READERS_MAX} times: ask for a rule instead"
-            )));
-        }
-        Ok(())
-    }
-
     /// One team must not use up what all can store.
     pub(super) fn check_room_of_teams(&self) -> Result<(), Error> {
         if self.grown.is_empty() {
@@ -293,10 +215,17 @@ impl Draft<'_> {
         let shares = state.shares();
         let team_of = |name: &str| Kind::Guard.team(name, &shares);
         for team in self.grown.iter().map(|name| team_of(name)).collect::<BTreeSet<_>>() {
-            let guards = state.of_kind(Kind::Guard).filter(|(name, _)| !name.contains('*'));
-            let records =
-                state.of_kind(Kind::Repository).chain(guards).filter(|(name, _)| team_of(name) == team);
-            let sizes: Vec<_> = records.map(|(_, record)| record.text().len()).collect();
+            let mut sizes = Vec::new();
+            for kind in [Kind::Repository, Kind::Guard] {
+                let records = match &team {
+                    Some(team) => state.of_team(kind, team, self.formats),
+                    None => state
+                        .of_kind(kind)
+                        .filter(|(name, _)| !is_wide(name) && team_of(name).is_none())
+                        .collect(),
+                };
+                sizes.extend(records.values().map(|record| record.text().len()));
+            }
             if sizes.len() > TEAM_COUNT_MAX || sizes.iter().sum::<usize>() > TEAM_BYTES_MAX {
                 return Err(Error::Conflict(format!(
                     "only an administrator can store more settings than {TEAM_BYTES_MAX} bytes, or than those of \
@@ -305,25 +234,6 @@ impl Draft<'_> {
             }
         }
         Ok(())
-    }
-
-    /// A later user with that name must not inherit the right.
-    pub(super) fn remove_from_readers(&mut self, reader: &str) {
-        self.remove_readers(&|it| it == reader);
-    }
-
-    /// Neither must a later team, or its robots.
-    pub(super) fn remove_team_from_readers(&mut self, team: &str) {
-        self.remove_readers(&|reader| team_of_reader(reader) == Some(team));
-    }
-
-    fn remove_readers(&mut self, goes: &dyn Fn(&str) -> bool) {
-        let read = self.view().state.repositories().filter(|(_, it)| it.readers.iter().any(|it| goes(it)));
-        let read: Vec<_> = read.map(|(name, it)| (name.to_owned(), it.clone())).collect();
-        for (name, mut repository) in read {
-            repository.readers.retain(|it| !goes(it));
-            self.set(Kind::Repository, &name, repository.into_record());
-        }
     }
 
     /// What a change needs besides `configure`.
@@ -361,25 +271,6 @@ impl Draft<'_> {
         }
         Ok(())
     }
-}
-
-/// In a file from before an upgrade, `authenticated` has left out the robots of teams. To let those in, it is added beside
-/// the narrower reader.
-fn without_widening(wanted: &[String], present: &[String]) -> Vec<String> {
-    let has = |readers: &[String], reader: &str| readers.iter().any(|it| it == reader);
-    let would_widen = has(present, WITHOUT_TEAM_ROBOTS)
-        && !has(present, AUTHENTICATED)
-        && !has(wanted, WITHOUT_TEAM_ROBOTS);
-    let meant = |reader: &String| match reader.as_str() {
-        AUTHENTICATED if would_widen => WITHOUT_TEAM_ROBOTS.to_owned(),
-        other => other.to_owned(),
-    };
-    wanted.iter().map(meant).collect()
-}
-
-/// The team that a reader such as `team/NAME` or `robot/NAME/ROBOT` belongs to.
-fn team_of_reader(reader: &str) -> Option<&str> {
-    reader.strip_prefix(TEAM).or_else(|| Some(reader.strip_prefix("robot/")?.split_once('/')?.0))
 }
 
 fn check_for_images(wanted: &api::RepositoryResource) -> Result<(), Error> {

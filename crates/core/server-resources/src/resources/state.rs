@@ -5,19 +5,20 @@ use std::sync::Arc;
 
 use gossamer_guards::{Guard, GuardSet, Scope};
 use gossamer_registry::immutable::ImmutableRules;
-use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares, UNLIMITED_LOG};
+use gossamer_registry::management::{ResourceRow, ResourceUpdate, ResourcesVersion, TeamShares};
 use gossamer_server_access::access::managed::{DISABLED, Managed};
 use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::teams::Teams;
 use gossamer_settings::images::Layout;
 use gossamer_wildcard::Syntax;
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
+use super::aspects::{Aspect, Stale};
 use super::plugins::Plugin;
-use super::repositories::{Repository, is_of_format};
+use super::repositories::Repository;
 use super::rules::Rule;
 use super::secrets::{self, Keyring, Sealed, Wrapped};
 use super::teams::Team;
-use super::upgrading::CARRIED;
 use super::users::{self, User};
 use super::webhooks::Webhook;
 
@@ -53,14 +54,17 @@ pub(super) struct Entry {
     pub(super) record: Arc<Record>,
 }
 
+/// A copy shares its records with the original, so that a change costs no more among many than among few.
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
     pub(super) version: ResourcesVersion,
-    pub(super) entries: BTreeMap<Key, Entry>,
-    /// A migration notes that, so that the default limits delete no event of an earlier release.
-    pub(super) had_unlimited_log: bool,
-    /// What an upgrade has carried into the catalog, such as `webhook ci`.
-    pub(super) carried: BTreeSet<String>,
+    entries: RedBlackTreeMapSync<Key, Entry>,
+    counts: BTreeMap<Kind, usize>,
+    by_aspect: RedBlackTreeSetSync<(Aspect, Key)>,
+    /// The rows that are no resources, by their kinds and names. They note such things as what an upgrade has carried.
+    marks: RedBlackTreeMapSync<(String, String), String>,
+    /// What was worked out before the latest changes of the records.
+    pub(super) stale: Stale,
     pub(super) wrapped: Wrapped,
     /// Those of `wrapped` that this core has.
     pub(super) keys: Keyring,
@@ -101,15 +105,19 @@ impl Kind {
         }
     }
 
+    fn from_word(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.word() == word)
+    }
+
     pub fn plural(self) -> String {
         if self == Self::Repository { "repositories".to_owned() } else { format!("{}s", self.word()) }
     }
 
-    /// The resource whose rights apply: a guard or a team's clean-up has those of its team or its repository.
+    /// The resource whose rights apply: a guard has those of its repository, its pattern or its team.
     pub(super) fn owner(self, name: &str) -> (Self, &str) {
         match (self, Scope::of(name)) {
             (Self::Guard | Self::Repository, Scope::Team(team)) => (Self::Team, team),
-            (Self::Guard, Scope::Repository(repository)) => (Self::Repository, repository),
+            (Self::Guard, Scope::Repository(name) | Scope::Pattern(name)) => (Self::Repository, name),
             (kind, _) => (kind, name),
         }
     }
@@ -118,20 +126,28 @@ impl Kind {
     pub(super) fn team(self, name: &str, shares: &TeamShares) -> Option<String> {
         match self.owner(name) {
             (Self::Team, team) => Some(team.to_owned()),
+            (Self::Repository, name) if spans_formats(name) => None,
             (Self::Repository, name) => shares.owner(name).map(|share| share.team.to_string()),
             (Self::Webhook, name) => name.split_once('/').map(|(team, _)| team.to_owned()),
             (Self::User | Self::Rule | Self::Guard | Self::Plugin, _) => None,
         }
     }
 
-    /// How many there may be. Every core reads them all after each change.
+    /// How many there may be. Every core has them all in memory, and works out all access or all guards when one changes.
     pub(super) fn count_max(self) -> usize {
         match self {
+            Self::Repository => 200_000,
             Self::User => 100_000,
-            Self::Team | Self::Rule | Self::Repository | Self::Guard => 10_000,
+            Self::Team | Self::Rule | Self::Guard => 10_000,
             Self::Webhook | Self::Plugin => 1_000,
         }
     }
+}
+
+/// A `**` in place of the format also matches the names of other teams' repositories, in which one can be nested.
+fn spans_formats(pattern: &str) -> bool {
+    let format = pattern.strip_prefix("artifacts/").and_then(|rest| rest.split('/').next());
+    format.is_some_and(|format| format.contains("**"))
 }
 
 // === impl Record ===
@@ -164,6 +180,10 @@ impl Record {
         text.unwrap_or_default() // texts and numbers always serialise
     }
 
+    pub(super) fn as_repository(&self) -> Option<&Repository> {
+        if let Self::Repository(repository) = self { Some(repository) } else { None }
+    }
+
     pub(super) fn secrets(&self) -> Vec<&Sealed> {
         match self {
             Self::Repository(repository) => repository.servers().flat_map(|it| it.secrets()).collect(),
@@ -179,23 +199,83 @@ impl Record {
 impl State {
     /// A kind that only a later release knows is left alone.
     pub(super) fn read(rows: Vec<ResourceRow>) -> Self {
-        let version = ResourcesVersion::of(&rows);
-        let key = |row: &ResourceRow| Some((row.name.clone(), serde_json::from_str(&row.record).ok()?));
-        let wrapped = Wrapped(rows.iter().filter(|row| row.kind == secrets::KIND).filter_map(key).collect());
-        let had_unlimited_log = rows.iter().any(|row| row.kind == UNLIMITED_LOG);
-        let carried = rows.iter().filter(|row| row.kind == CARRIED).map(|row| row.name.clone()).collect();
-        let entry = |ResourceRow { kind, name, revision, record }| {
-            let kind = Kind::ALL.into_iter().find(|known| known.word() == kind)?;
-            Some(((kind, name), Entry { revision, record: Arc::new(Record::read(kind, &record)) }))
-        };
-        Self {
-            version,
-            entries: rows.into_iter().filter_map(entry).collect(),
-            had_unlimited_log,
-            carried,
-            wrapped,
-            ..Self::default()
+        let mut state = Self { stale: Stale::ALL, ..Self::default() };
+        state.update(ResourceUpdate {
+            version: ResourcesVersion::of(&rows),
+            deleted: Vec::new(),
+            written: rows,
+        });
+        state
+    }
+
+    pub(super) fn update(&mut self, ResourceUpdate { version, deleted, written }: ResourceUpdate) {
+        self.version = version;
+        for (word, name) in deleted {
+            match Kind::from_word(&word) {
+                Some(kind) => self.set((kind, name), None),
+                None => self.set_mark(&word, &name, None),
+            }
         }
+        for ResourceRow { kind: word, name, revision, record } in written {
+            match Kind::from_word(&word) {
+                Some(kind) => {
+                    let record = Arc::new(Record::read(kind, &record));
+                    self.set((kind, name), Some(Entry { revision, record }));
+                }
+                None => self.set_mark(&word, &name, Some(record)),
+            }
+        }
+    }
+
+    pub(super) fn set(&mut self, key: Key, entry: Option<Entry>) {
+        let (kind, name) = &key;
+        let old = self.entries.get(&key).map(|old| Arc::clone(&old.record));
+        let new = entry.as_ref().map(|new| &*new.record);
+        self.stale.note(*kind, name, old.as_deref(), new);
+        for aspect in Aspect::of(name, old.as_deref()) {
+            self.by_aspect.remove_mut(&(aspect, key.clone()));
+        }
+        for aspect in Aspect::of(name, new) {
+            self.by_aspect.insert_mut((aspect, key.clone()));
+        }
+        let count = self.counts.entry(*kind).or_default();
+        *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());
+        match entry {
+            Some(entry) => self.entries.insert_mut(key, entry),
+            None => drop(self.entries.remove_mut(&key)),
+        }
+    }
+
+    pub(super) fn set_mark(&mut self, kind: &str, name: &str, record: Option<String>) {
+        if kind == secrets::KIND {
+            self.wrapped.0.remove(name);
+            let sealed = record.and_then(|record| serde_json::from_str(&record).ok());
+            self.wrapped.0.extend(sealed.map(|sealed| (name.to_owned(), sealed)));
+            return;
+        }
+        let key = (kind.to_owned(), name.to_owned());
+        match record {
+            Some(record) => self.marks.insert_mut(key, record),
+            None => drop(self.marks.remove_mut(&key)),
+        }
+    }
+
+    pub(super) fn mark(&self, kind: &str, name: &str) -> Option<&str> {
+        self.marks.get(&(kind.to_owned(), name.to_owned())).map(String::as_str)
+    }
+
+    /// The names of the marks of one kind.
+    pub(super) fn marked(&self, kind: &str) -> Vec<String> {
+        let from_first = self.marks.range((kind.to_owned(), String::new())..);
+        from_first.take_while(|((other, _), _)| other == kind).map(|((_, name), _)| name.clone()).collect()
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&Key, &Entry)> {
+        self.entries.iter()
+    }
+
+    pub(super) fn count(&self, kind: Kind) -> usize {
+        self.counts.get(&kind).copied().unwrap_or_default()
     }
 
     pub(super) fn entry(&self, kind: Kind, name: &str) -> Option<&Entry> {
@@ -203,10 +283,41 @@ impl State {
     }
 
     pub(super) fn of_kind(&self, kind: Kind) -> impl Iterator<Item = (&str, &Record)> {
-        let from_first = self.entries.range((kind, String::new())..);
+        self.starting_with(kind, String::new())
+    }
+
+    fn starting_with(&self, kind: Kind, start: String) -> impl Iterator<Item = (&str, &Record)> {
+        let from_first = self.entries.range((kind, start.clone())..);
         from_first
-            .take_while(move |((other, _), _)| *other == kind)
+            .take_while(move |((other, name), _)| *other == kind && name.starts_with(&start))
             .map(|((_, name), it)| (name.as_str(), &*it.record))
+    }
+
+    /// The settings or the guards of a team, of its repositories in these formats, and of the patterns within it.
+    pub(super) fn of_team(
+        &self,
+        kind: Kind,
+        team: &str,
+        formats: &BTreeSet<String>,
+    ) -> BTreeMap<&str, &Record> {
+        let shares = self.shares();
+        let mut starts = BTreeSet::from([Scope::Team(team).name()]);
+        for pattern in self.team(team).into_iter().flat_map(Team::patterns) {
+            let start = pattern.trim_end_matches('*').trim_end_matches('/').trim_end_matches('*');
+            starts.insert(start.to_owned());
+            starts.extend(formats.iter().map(|format| start.replacen('*', format, 1)));
+        }
+        let near = starts.into_iter().flat_map(|start| self.starting_with(kind, start));
+        near.filter(|(name, _)| kind.team(name, &shares).as_deref() == Some(team)).collect()
+    }
+
+    fn with(&self, aspect: Aspect) -> impl Iterator<Item = &Key> {
+        let from_first = self.by_aspect.range((aspect, (Kind::User, String::new()))..);
+        from_first.take_while(move |(other, _)| *other == aspect).map(|(_, key)| key)
+    }
+
+    pub(super) fn repositories_with(&self, aspect: Aspect) -> impl Iterator<Item = (&str, &Repository)> {
+        self.with(aspect).filter_map(|(_, name)| Some((name.as_str(), self.repository(name)?)))
     }
 
     pub(super) fn user(&self, name: &str) -> Option<&User> {
@@ -224,45 +335,47 @@ impl State {
     }
 
     pub(super) fn repository(&self, name: &str) -> Option<&Repository> {
-        if let Record::Repository(it) = &*self.entry(Kind::Repository, name)?.record {
-            Some(it)
-        } else {
-            None
-        }
+        self.entry(Kind::Repository, name)?.record.as_repository()
     }
 
     pub(super) fn repositories(&self) -> impl Iterator<Item = (&str, &Repository)> {
-        self.of_kind(Kind::Repository).filter_map(|(name, record)| {
-            if let Record::Repository(repository) = record { Some((name, &**repository)) } else { None }
-        })
+        self.of_kind(Kind::Repository).filter_map(|(name, record)| Some((name, record.as_repository()?)))
     }
 
     /// What access control decides by.
     pub(super) fn managed(&self) -> Managed {
         let teams = Teams::new(self.teams().map(|(name, team)| (name.to_owned(), team.for_access())));
         let mut managed = Managed { teams, ..Managed::default() };
-        for ((kind, name), entry) in &self.entries {
-            match &*entry.record {
-                Record::User(user) => user.add_to(name, &mut managed),
-                Record::Rule(rule) => managed.rules.extend(rule.for_access().ok()),
-                Record::Repository(repository) => {
-                    let rule = repository.for_access(name).map(|readers| managed.teams.share(readers));
-                    if is_of_format(name) { &mut managed.readers } else { &mut managed.rules }.extend(rule);
-                }
-                Record::Team(team) => {
-                    let former = team.former_owners.iter();
-                    managed
-                        .former_owners
-                        .extend(former.map(|(owner, at)| ((name.clone(), owner.clone()), *at)));
-                }
-                Record::Webhook(_) | Record::Guard(_) | Record::Plugin(_) => {}
-                Record::Unreadable => {
-                    managed.unreadable.push(format!("the {} {name} cannot be read", kind.word()));
-                    managed.ended.extend((*kind == Kind::User).then(|| (users::principal(name), DISABLED)));
-                }
+        for (name, record) in self.of_kind(Kind::User).chain(self.of_kind(Kind::Rule)) {
+            if let Record::User(user) = record {
+                user.add_to(name, &mut managed);
+            } else if let Record::Rule(rule) = record {
+                managed.rules.extend(rule.for_access().ok());
             }
         }
+        for (name, team) in self.teams() {
+            let former = team.former_owners.iter();
+            managed.former_owners.extend(former.map(|(owner, at)| ((name.to_owned(), owner.clone()), *at)));
+        }
+        for (name, repository) in self.repositories_with(Aspect::Readers) {
+            for pattern in self.reach(name) {
+                managed.add_readers(&pattern, &repository.readers);
+            }
+        }
+        for (kind, name) in self.with(Aspect::Unreadable) {
+            managed.unreadable.push(format!("the {} {name} cannot be read", kind.word()));
+            managed.ended.extend((*kind == Kind::User).then(|| (users::principal(name), DISABLED)));
+        }
         managed
+    }
+
+    /// The names and patterns of the repositories for which the record with this name holds.
+    pub(super) fn reach(&self, name: &str) -> Vec<String> {
+        if let Scope::Team(team) = Scope::of(name) {
+            return self.team(team).map(Team::patterns).unwrap_or_default();
+        }
+        let serves_others = self.repository(name).is_some_and(|repository| repository.serves_others(name));
+        vec![if serves_others { format!("{name}/**") } else { name.to_owned() }]
     }
 
     /// Whether a rule lets somebody administer: an account that is not disabled, or anybody whom others sign in.

@@ -55,6 +55,11 @@ impl Team {
         self.repositories.iter().filter_map(|pattern| pattern.parse().ok()).collect()
     }
 
+    /// The names and patterns that cover exactly its repositories.
+    pub(super) fn patterns(&self) -> Vec<String> {
+        self.owned().iter().flat_map(OwnedNames::patterns).collect()
+    }
+
     /// Only a team with robots can have tokens.
     fn note_former_owners(&mut self, earlier: &Self, now: u64) {
         self.former_owners.clone_from(&earlier.former_owners);

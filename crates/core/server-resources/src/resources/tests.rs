@@ -1,5 +1,6 @@
 //! What drafts do, without a catalog.
 
+mod patterns;
 mod plugins;
 mod release;
 mod repositories;
@@ -15,6 +16,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
+use super::secrets::Keyring;
 use super::users::Passwords;
 use super::view::View;
 use super::*;
@@ -47,11 +49,10 @@ impl World {
     }
 
     fn state(&self) -> State {
-        State {
-            keys: Keyring::of([[7; 32]]),
-            defined: Arc::clone(&self.defined),
-            ..State::read(self.rows.clone())
-        }
+        let mut state = State::read(self.rows.clone());
+        state.keys = Keyring::of([[7; 32]]);
+        state.defined = Arc::clone(&self.defined);
+        state
     }
 
     /// `owns` is the team of a caller who is no administrator. Returns the changes as `ACTION KIND NAME`.

@@ -183,7 +183,7 @@ impl Carried {
 impl Carrying<'_> {
     /// Marks something as carried. False if it was already.
     fn is_first_time(&mut self, mark: String) -> bool {
-        let is_marked = self.draft.before().state.carried.contains(&mark)
+        let is_marked = self.draft.before().state.mark(CARRIED, &mark).is_some()
             || self.writes.iter().any(|write| write.kind == CARRIED && write.name == mark);
         if !is_marked {
             self.writes.push(ResourceWrite { kind: CARRIED, name: mark, record: Some(String::new()) });

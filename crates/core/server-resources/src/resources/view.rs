@@ -7,8 +7,8 @@ use super::state::{Kind, Record, State};
 use super::{Error, webhooks};
 
 /// The fields that say how a resource stands, and not what it should be.
-const ONLY_READ: [&str; 6] =
-    ["revision", "warnings", "source", "has_password", "password_is_temporary", "previous"];
+const ONLY_READ: [&str; 7] =
+    ["revision", "warnings", "source", "has_password", "password_is_temporary", "previous", "inherited"];
 
 /// The fields of a plugin that only a rollout changes. They belong in the history, and not in a file.
 const OF_ROLLOUT: [&str; 2] = ["next", "next_is_canary"];

@@ -16,6 +16,7 @@ use time::OffsetDateTime;
 use super::draft::{Caller, Draft};
 use super::secrets::{Keyring, Sealed};
 use super::state::{Kind, Record, State};
+use super::upgrading::CARRIED;
 use super::upstreams::origin;
 use super::{Error, InForce};
 
@@ -242,7 +243,7 @@ impl InForce {
             }
         };
         let has_id = id.len() == ID_DIGITS && id.bytes().all(|byte| byte.is_ascii_hexdigit());
-        (has_id || self.0.carried.contains(&format!("webhook {sink}")))
+        (has_id || self.0.mark(CARRIED, &format!("webhook {sink}")).is_some())
             && !self.0.defined.other_sinks.iter().any(|other| other == sink)
             && !self.0.of_kind(Kind::Webhook).any(may_be)
     }

@@ -3,7 +3,9 @@
 //! A core keeps a copy of the latest users, teams, rules, readers, guards, webhooks and plugins outside its catalog. Revisions only grow, so
 //! a catalog that has an earlier one of a resource has gone back in time. It then loses the access that the copy lacks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -11,7 +13,9 @@ use gossamer_disk::Readers;
 use gossamer_guards::Guard;
 use gossamer_registry::Registry;
 use gossamer_registry::credentials::CredentialQuery;
-use gossamer_registry::management::{ResourceChange, ResourceRow, ResourceWrite, ResourcesVersion};
+use gossamer_registry::management::{
+    ResourceChange, ResourceRow, ResourceUpdate, ResourceWrite, ResourcesVersion,
+};
 use gossamer_server_access::access::Principal;
 use gossamer_server_access::access::revocations::Revocations;
 use gossamer_server_api::api;
@@ -19,6 +23,7 @@ use gossamer_server_base::warn;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+use super::guards::tightened;
 use super::state::{Kind, Record, State};
 use super::undone::{self, Lost};
 use super::{ATTEMPTS_MAX, Error, history_entry};
@@ -32,7 +37,10 @@ const NARROWED: &str = "narrowed";
 /// How many deleted resources the record has.
 const DELETED_MAX: usize = 10_000;
 
-/// The record in a core's data directory.
+/// Beyond this size, the journal is folded into the copy.
+const JOURNAL_BYTES_MAX: u64 = 4 << 20;
+
+/// The record in a core's data directory: a copy of the resources, and a journal of the changes since that was written.
 #[derive(Clone, Debug)]
 pub struct Withdrawals {
     directory: PathBuf,
@@ -53,6 +61,17 @@ struct Latest {
     /// The rules and webhooks that a restore has lost. Nobody has deleted them, so an upgrade may store them again.
     #[serde(default)]
     lost: Vec<Row>,
+}
+
+/// A line of the journal. Its JSON is a stored format.
+#[derive(Serialize, Deserialize)]
+struct JournalEntry {
+    /// The newest revision of the state that it changes.
+    after: u64,
+    newest: u64,
+    /// The kind and the name of each.
+    deleted: Vec<(String, String)>,
+    written: Vec<Row>,
 }
 
 /// What the last core to apply its copy tells the other cores. Its JSON is a stored format.
@@ -88,6 +107,31 @@ impl Latest {
         Self { newest, rows, deleted, lost: self.lost }
     }
 
+    /// With the changes in a journal. A crash can leave a torn last line, or the journal of an earlier copy.
+    fn with_journal(self, journal: &[u8]) -> Self {
+        let key = |(kind, name, ..): &Row| (kind.clone(), name.clone());
+        let mut rows: BTreeMap<_, _> = self.rows.iter().map(|row| (key(row), row.clone())).collect();
+        // The last form of each resource since the copy, from which that of a deleted one takes its revision.
+        let mut seen = rows.clone();
+        let mut newest = self.newest;
+        for entry in
+            serde_json::Deserializer::from_slice(journal).into_iter::<JournalEntry>().map_while(Result::ok)
+        {
+            if entry.after != newest {
+                continue;
+            }
+            newest = entry.newest;
+            for deleted in &entry.deleted {
+                rows.remove(deleted);
+            }
+            for row in entry.written {
+                seen.insert(key(&row), row.clone());
+                rows.insert(key(&row), row);
+            }
+        }
+        Self { rows: seen.into_values().collect(), ..self }.followed_by(newest, rows.into_values().collect())
+    }
+
     /// Notes what a restored catalog with the resources `present` is too old to have.
     fn note_lost(&mut self, present: &State, earlier: &Narrowing) {
         for row @ (kind, name, revision, _) in &self.rows {
@@ -121,14 +165,25 @@ impl Withdrawals {
         self.directory.join(format!("{}.json", registry.origin()))
     }
 
+    fn journal(&self, registry: &Registry) -> PathBuf {
+        self.file(registry).with_extension("journal")
+    }
+
     fn read(&self, registry: &Registry) -> io::Result<Option<Latest>> {
         let file = self.file(registry);
         let damaged =
             |error| io::Error::other(format!("{} is damaged, so delete it: {error}", file.display()));
-        match fs::read(&file) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            content => serde_json::from_slice(&content?).map(Some).map_err(damaged),
-        }
+        let Some(content) = if_present(fs::read(&file))? else { return Ok(None) };
+        let copy: Latest = serde_json::from_slice(&content).map_err(damaged)?;
+        let journal = if_present(fs::read(self.journal(registry)))?;
+        Ok(Some(copy.with_journal(&journal.unwrap_or_default())))
+    }
+
+    /// When the record was last changed.
+    fn modified(&self, registry: &Registry) -> io::Result<OffsetDateTime> {
+        let journal = if_present(fs::metadata(self.journal(registry)))?;
+        let latest = journal.map_or_else(|| fs::metadata(self.file(registry)), Ok)?;
+        Ok(latest.modified()?.into())
     }
 
     /// The latest resources that a core has recorded, and the deleted ones as `KIND/NAME`. Blocks.
@@ -144,16 +199,40 @@ impl Withdrawals {
     /// Blocks.
     pub(super) fn save(&self, registry: &Registry, rows: &[ResourceRow]) -> io::Result<()> {
         let newest = ResourcesVersion::of(rows).newest();
-        let rows = rows.iter().filter(|row| KINDS.iter().any(|kind| kind.word() == row.kind)).cloned();
-        let rows: Vec<_> =
-            rows.map(|ResourceRow { kind, name, revision, record }| (kind, name, revision, record)).collect();
         let earlier = self.read(registry).ok().flatten().unwrap_or_default();
-        self.write(registry, &earlier.followed_by(newest, rows))
+        self.write(registry, &earlier.followed_by(newest, recorded(rows)))
+    }
+
+    /// Adds to the record, which ends with the version `known`. Returns false once it is time to [`save`](Self::save). Blocks.
+    pub(super) fn append(
+        &self,
+        registry: &Registry,
+        known: ResourcesVersion,
+        update: &ResourceUpdate,
+    ) -> io::Result<bool> {
+        let entry = JournalEntry {
+            after: known.newest(),
+            newest: update.version.newest(),
+            deleted: update.deleted.clone(),
+            written: recorded(&update.written),
+        };
+        let mut line = serde_json::to_vec(&entry)?;
+        line.push(b'\n');
+        let mut journal =
+            fs::File::options().append(true).create(true).mode(0o600).open(self.journal(registry))?;
+        let is_new = journal.metadata()?.len() == 0;
+        journal.write_all(&line)?;
+        journal.sync_data()?;
+        if is_new {
+            gossamer_disk::sync_directory(&self.directory)?;
+        }
+        Ok(journal.metadata()?.len() < JOURNAL_BYTES_MAX)
     }
 
     fn write(&self, registry: &Registry, latest: &Latest) -> io::Result<()> {
         fs::create_dir_all(&self.directory)?;
-        gossamer_disk::replace(&self.file(registry), &serde_json::to_vec(latest)?, Readers::Owner)
+        gossamer_disk::replace(&self.file(registry), &serde_json::to_vec(latest)?, Readers::Owner)?;
+        if_present(fs::remove_file(self.journal(registry))).map(drop)
     }
 
     /// Withdraws again what the catalog has got back. Returns what that concerns, or None if there is no record of this
@@ -165,8 +244,7 @@ impl Withdrawals {
         };
         let newest = record.newest;
         let latest = state_of(record.rows.clone());
-        let saved = fs::metadata(self.file(registry)).and_then(|file| file.modified());
-        let until = saved.map_err(gossamer_registry::Error::from)?.into();
+        let until = self.modified(registry).map_err(gossamer_registry::Error::from)?;
         for _ in 0..ATTEMPTS_MAX {
             let mut rows = registry.resources().await?;
             let version = ResourcesVersion::of(&rows);
@@ -203,6 +281,19 @@ impl Withdrawals {
     }
 }
 
+fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// The resources among these rows.
+fn recorded(rows: &[ResourceRow]) -> Vec<Row> {
+    let rows = rows.iter().filter(|row| KINDS.iter().any(|kind| kind.word() == row.kind)).cloned();
+    rows.map(|ResourceRow { kind, name, revision, record }| (kind, name, revision, record)).collect()
+}
+
 fn state_of(rows: Vec<Row>) -> State {
     let rows =
         rows.into_iter().map(|(kind, name, revision, record)| ResourceRow { kind, name, revision, record });
@@ -214,12 +305,12 @@ pub async fn grants(registry: &Registry) -> Result<Vec<String>, Error> {
     let state = State::read(registry.resources().await?);
     let managed = state.managed();
     let mut lines = BTreeSet::from_iter(managed.accounts.keys().map(|name| format!("user {name}")));
-    for ((kind, name), entry) in &state.entries {
+    for ((kind, name), entry) in state.entries() {
         let grants = match &*entry.record {
             Record::Team(_) | Record::Rule(_) | Record::Guard(_) | Record::Webhook(_) | Record::Plugin(_) => {
                 true
             }
-            Record::Repository(repository) => repository.for_access(name).is_some(),
+            Record::Repository(repository) => !repository.readers.is_empty(),
             Record::User(_) | Record::Unreadable => false,
         };
         lines.extend(grants.then(|| format!("{} {name}", kind.word())));
@@ -271,7 +362,7 @@ fn gone_back<'a>(
     latest: &'a State,
     newest: u64,
 ) -> impl Iterator<Item = &'a (Kind, String)> {
-    let keys: BTreeSet<_> = present.entries.keys().chain(latest.entries.keys()).collect();
+    let keys: BTreeSet<_> = present.entries().chain(latest.entries()).map(|(key, _)| key).collect();
     keys.into_iter().filter(|(kind, _)| KINDS.contains(kind)).filter(move |(kind, name)| {
         match (present.entry(*kind, name), latest.entry(*kind, name)) {
             (Some(old), Some(new)) => old.revision < new.revision,
@@ -335,33 +426,6 @@ fn narrowed_record(old: Option<&Record>, new: Option<&Record>) -> Option<Record>
     if let Record::Repository(repository) = record { repository.into_record() } else { Some(record) }
 }
 
-/// The latest guard, with all that the earlier one has refused, and only the waivers that both have.
-fn tightened(earlier: Guard, latest: &Guard) -> Guard {
-    let mut guard = latest.clone();
-    guard.waivers.retain(|waiver| earlier.waivers.contains(waiver));
-    if !earlier.refuse.is_empty() {
-        let had_none = guard.refuse.is_empty();
-        guard.only_fixed = earlier.only_fixed && (had_none || guard.only_fixed);
-        guard.only_packages = earlier.only_packages && (had_none || guard.only_packages);
-        guard.also_published |= earlier.also_published;
-    }
-    guard.refuse.extend(earlier.refuse);
-    let lifted = earlier.blocks.into_iter().filter(|block| !latest.blocks.iter().any(|it| it.is_same(block)));
-    guard.blocks.extend(lifted);
-    if !earlier.signers.is_empty() {
-        guard.report_unsigned =
-            earlier.report_unsigned && (guard.signers.is_empty() || guard.report_unsigned);
-    }
-    guard.signers = trusted_by_both(earlier.signers, guard.signers);
-    guard.scanners = trusted_by_both(earlier.scanners, guard.scanners);
-    guard
-}
-
-/// An empty set would demand no key at all, so of two sets without a common key the latest counts.
-fn trusted_by_both(earlier: BTreeSet<String>, latest: BTreeSet<String>) -> BTreeSet<String> {
-    [&earlier & &latest, latest, earlier].into_iter().find(|keys| !keys.is_empty()).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -371,6 +435,35 @@ mod tests {
         let write = ResourceWrite { kind: "rule", name: name.to_owned(), record: Some(record.to_owned()) };
         let change = ResourceChange { expected, writes: vec![write], history: Vec::new() };
         assert!(registry.change_resources(change).await.unwrap());
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_journal_records_what_whole_copies_would_and_survives_a_torn_line() {
+        let directory = tempfile::tempdir().unwrap();
+        let registry = gossamer_registry::Config::new(directory.path()).open().await.unwrap();
+        let [journal, copies] =
+            ["journal", "copies"].map(|name| Withdrawals::in_data(&directory.path().join(name)));
+        put_rule(&registry, "a", "0").await;
+        journal.save(&registry, &registry.resources().await.unwrap()).unwrap();
+        copies.save(&registry, &registry.resources().await.unwrap()).unwrap();
+        for (name, record) in [("b", Some("1")), ("a", Some("2")), ("b", None), ("a", None), ("a", Some("3"))]
+        {
+            let known = registry.resources_version().await.unwrap();
+            let write =
+                ResourceWrite { kind: "rule", name: name.to_owned(), record: record.map(str::to_owned) };
+            let change = ResourceChange { expected: known, writes: vec![write], history: Vec::new() };
+            assert!(registry.change_resources(change).await.unwrap());
+            let update = registry.resource_update(known).await.unwrap().unwrap();
+            assert!(journal.append(&registry, known, &update).unwrap());
+            copies.save(&registry, &registry.resources().await.unwrap()).unwrap();
+        }
+        let mut file = fs::File::options().append(true).open(journal.journal(&registry)).unwrap();
+        file.write_all(br#"{"after":"#).unwrap();
+
+        let [of_journal, of_copies] =
+            [journal, copies].map(|record| record.read(&registry).unwrap().unwrap());
+        assert_eq!(serde_json::json!(of_journal), serde_json::json!(of_copies));
+        assert_eq!((of_journal.rows.len(), of_journal.deleted.len()), (1, 1));
     }
 
     #[tokio::test(flavor = "multi_thread")]

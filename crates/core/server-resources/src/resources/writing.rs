@@ -123,6 +123,7 @@ impl Resources {
             if wanted.upstream.is_some() && stored.upstream.is_none() {
                 self.check_new_cache(&wanted.name).await?;
             }
+            notes.extend(self.note_on_opened(wanted, &stored).await?);
             notes.extend(self.plan_images(client.principal(), wanted, &stored).await?);
             if wanted.keep != stored.keep || wanted.upstream.is_some() != stored.upstream.is_some() {
                 notes.extend(self.notes_on_keep(client.principal(), wanted).await?);

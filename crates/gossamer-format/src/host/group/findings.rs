@@ -96,7 +96,10 @@ impl Findings {
     fn add(&self, cause: Cause, repository: &Repository, subject: &str, text: String) {
         let mut lines = self.lines();
         if lines.len() < LINES_MAX {
-            lines.insert((cause, repository.clone(), subject.to_owned()), Line { text, noted: Instant::now() });
+            lines.insert(
+                (cause, repository.clone(), subject.to_owned()),
+                Line { text, noted: Instant::now() },
+            );
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gossamer_sdk::files::calls::Survey;
+use gossamer_sdk::lifecycle::Grouping;
 use gossamer_settings::Selection;
 
 use super::{Group, MEMBERS_MAX, short};
@@ -21,6 +22,17 @@ impl Shared {
         let invalid =
             |_| Error::invalid(format!("{name:?} is no repository of this format, such as {format}/team"));
         self.repository(&format!("artifacts/{name}")).map_err(invalid)
+    }
+
+    pub(in crate::host) async fn grouping(&self, repository: &Repository) -> Result<Grouping> {
+        let settings = self.settings(repository).await?;
+        Ok(if settings.includes.is_empty() {
+            Grouping::NoGroup
+        } else if settings.upstream.is_none() && self.own_names(repository).await?.is_empty() {
+            Grouping::OnlyMembers
+        } else {
+            Grouping::AlsoMembers
+        })
     }
 
     /// The settings as the caller may see them.

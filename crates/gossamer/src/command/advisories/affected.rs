@@ -19,7 +19,7 @@ pub(super) async fn run(
 ) -> anyhow::Result<()> {
     // After a typing error, nothing would seem to be affected.
     if let Some(team) = &scope.team {
-        Resource::new(api, "team", team).read::<Value>().await?;
+        Resource::new(api, calls::TEAM, team).read::<Value>().await?;
     }
     let mut query = query_in(api, Scope::of(&guard::name_in(api, scope).await?)).await;
     query.advisory = advisory;

@@ -132,9 +132,12 @@ impl Restorer {
         if !report.is_refused() {
             let resources =
                 resources::plan(&self.api, &self.snapshot, &name, &self.options, &mut report.remarks).await?;
+            let guarded =
+                resources::restore_guards(&self.api, &self.snapshot, &report.repositories, &self.options)
+                    .await?;
             self.apply(&plan, &mut report).await;
             let Report { repositories, remarks, .. } = &mut report;
-            resources::compare_guards(&self.api, &self.snapshot, repositories, remarks).await?;
+            resources::compare_guards(&self.api, &self.snapshot, repositories, &guarded, remarks).await?;
             if report.failures.is_empty() && !report.dry_run {
                 let summarised = formats::summarise(&self.api, &report.repositories).await;
                 report.failures.extend(summarised.err().map(|error| format!("{error:#}")));

@@ -1,12 +1,13 @@
-//! Brings back what the catalog had of restored repositories: how to reach the upstream, the settings of images, readers.
+//! Brings back what the catalog had of restored repositories: how to reach the upstream, the settings of images, guards, readers.
 
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
 use gossamer_events::owner_key;
-use gossamer_guards::{Scope, names_repository};
+use gossamer_guards::{Guard, Scope, names_repository};
 use gossamer_oci::RepositoryName;
 use gossamer_server::api::RepositoryResource;
+use gossamer_server::api::calls;
 use gossamer_server::backup::{RecordedGuards, Snapshot, repository_of_record};
 use gossamer_settings::MirrorKind;
 use reqwest::{Method, StatusCode};
@@ -15,7 +16,8 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::cli::Restore;
-use crate::command::guard::comparison;
+use crate::command::content::exists;
+use crate::command::guard::{self, comparison};
 use crate::command::repo::resource::{is_same_origin, is_stored};
 use crate::command::repo::writing::{self, Intent};
 use crate::command::resource::{Fields, Resource};
@@ -31,19 +33,76 @@ pub(super) struct Remarks {
     pub(super) left_out: Vec<String>,
 }
 
-/// Guards and the rules of patterns outlast a repository, so they are missing only in another registry, or because somebody has lifted them.
+/// Gives deleted repositories the guards that have ended with them. This must precede the pushes, which would be served
+/// without. One that still exists keeps the guard that it has.
+pub(super) async fn restore_guards(
+    api: &Api,
+    snapshot: &Snapshot,
+    parts: &BTreeSet<String>,
+    options: &Restore,
+) -> anyhow::Result<BTreeSet<String>> {
+    let recorded = recorded_guards(snapshot)?;
+    let mut restored = BTreeSet::new();
+    for repository in repositories_of(parts)? {
+        let Some(old) = recorded.of(&repository) else { continue };
+        if exists(api, &repository).await? {
+            continue;
+        }
+        if !options.dry_run {
+            let saved = guard::change(api, &repository, |present| {
+                add_earlier(present, old);
+                Ok(())
+            });
+            match saved.await {
+                Ok(_) => {}
+                // Whoever may push can restore the content, and the comparison then names the guard.
+                Err(error) if Failure::status_of(&error).is_some_and(|status| status.is_client_error()) => {
+                    continue;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        restored.insert(repository);
+    }
+    Ok(restored)
+}
+
+/// A restore lets nothing pass again, so waivers stay out. Demands that somebody has set since stay as they are.
+fn add_earlier(present: &mut Guard, old: &Guard) {
+    let Guard { mut blocks, waivers, revision, warnings, .. } = present.clone();
+    let has_demands = *present
+        != Guard {
+            blocks: blocks.clone(),
+            waivers: waivers.clone(),
+            revision: revision.clone(),
+            warnings,
+            ..Guard::empty(&present.name)
+        };
+    let lifted = old.blocks.iter().filter(|block| !present.blocks.iter().any(|known| known.is_same(block)));
+    blocks.extend(lifted.cloned());
+    let demands = if has_demands { &*present } else { old };
+    *present = Guard { blocks, waivers, revision, ..demands.clone() };
+}
+
+fn recorded_guards(snapshot: &Snapshot) -> anyhow::Result<RecordedGuards> {
+    RecordedGuards::read(&snapshot.records("guard")?, &snapshot.records("team")?)
+        .context("cannot read the guards in the backup")
+}
+
+fn repositories_of(parts: &BTreeSet<String>) -> anyhow::Result<BTreeSet<String>> {
+    parts.iter().map(|part| Ok(owner_key(&part.parse()?).to_owned())).collect()
+}
+
+/// Names the guards and the immutable tags of patterns that the backup has, and that hold no longer.
 pub(super) async fn compare_guards(
     api: &Api,
     snapshot: &Snapshot,
     parts: &BTreeSet<String>,
+    restored: &BTreeSet<String>,
     remarks: &mut Remarks,
 ) -> anyhow::Result<()> {
-    let recorded = RecordedGuards::read(&snapshot.records("guard")?, &snapshot.records("team")?)
-        .context("cannot read the guards in the backup")?;
-    let mut repositories = BTreeSet::new();
-    for part in parts {
-        repositories.insert(owner_key(&part.parse()?).to_owned());
-    }
+    let recorded = recorded_guards(snapshot)?;
+    let repositories = repositories_of(parts)?;
     for (name, record) in snapshot.records("repository")? {
         let Scope::Pattern(pattern) = Scope::of(&name) else { continue };
         let Some(immutable) = repository_of_record(&name, &record)?.settings.remove("immutable") else {
@@ -52,7 +111,8 @@ pub(super) async fn compare_guards(
         if !repositories.iter().any(|repository| names_repository(pattern, repository)) {
             continue;
         }
-        let present = Resource::new(api, "repository", &name).read::<RepositoryResource>().await;
+        let present =
+            Resource::new(api, calls::REPOSITORY_SETTINGS, &name).read::<RepositoryResource>().await;
         if !present.is_ok_and(|present| present.typed.settings.contains_key("immutable")) {
             remarks
                 .left_out
@@ -60,7 +120,9 @@ pub(super) async fn compare_guards(
         }
     }
     for repository in repositories {
-        let covering = recorded.covering(&repository);
+        let mut covering = recorded.covering(&repository);
+        // After a dry run, the registry still lacks these.
+        covering.retain(|guard| !restored.contains(&guard.name));
         if let Some(guard) = comparison::first_unmatched(api, &repository, &covering).await? {
             let short = names::short(&repository);
             remarks
@@ -87,7 +149,7 @@ pub(super) async fn plan(
         let mut old = repository_of_record(&name, &record)
             .with_context(|| format!("cannot read the settings of {short} in the backup"))?;
         // A failure comes again with the write, which reports it.
-        let present = Resource::new(api, "repository", &name).read::<Fields>().await;
+        let present = Resource::new(api, calls::REPOSITORY_SETTINGS, &name).read::<Fields>().await;
         if present.is_ok_and(|present| is_stored(&present.typed)) {
             notes.push(format!(
                 "{short} keeps its present readers, login and networks: see `gossamer repo show {short}`"

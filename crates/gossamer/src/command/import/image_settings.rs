@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use gossamer_guards::{Reach, Scope};
+use gossamer_server::api::calls;
 use gossamer_server::api::{RepositoryResource, Resources};
 use serde_json::json;
 
@@ -69,7 +70,7 @@ async fn copy(target: &Api, there: &RepositoryResource) -> anyhow::Result<()> {
     if there.settings.is_empty() && there.upstream.is_none() {
         return Ok(());
     }
-    let resource = Resource::new(target, "repository", &there.name);
+    let resource = Resource::new(target, calls::REPOSITORY_SETTINGS, &there.name);
     let mut here: Fields = resource.read().await?.typed;
     let has_all = there
         .settings

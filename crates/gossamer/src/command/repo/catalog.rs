@@ -7,13 +7,13 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
+use gossamer_server::api::calls;
 use reqwest::Method;
 use serde_json::json;
 
 use crate::api::Api;
 use crate::cli::Output;
 use crate::command::managed::Managed;
-use crate::command::resource::{Fields, Resource};
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 
@@ -88,7 +88,7 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
         "{given} is a project, whose jobs would keep running: use `gossamer job delete` instead"
     );
     // Who may pull only some parts does not see the others, and would be told that all are deleted.
-    api.find(api.request(Method::GET, &format!("/api/v1/browse/{name}"))).await?;
+    api.find(api.request_with(calls::BROWSE_TAGS.of(name), &Default::default())).await?;
     if !is_confirmed {
         confirm(given, &format!("Delete {given} with everything in it?"))?;
     }
@@ -98,7 +98,7 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
         let path = format!("/artifacts/{format}/api/v1/repository");
         // A plugin does not know a repository that has only blobs, and may itself be gone.
         if api.find(api.request(Method::DELETE, &path).json(&everything)).await?.is_some() {
-            return finish(api, name).await;
+            return require_gone(api, name).await;
         }
     } else if parts.iter().any(|part| part.plugin().is_some()) {
         let repository = Managed::new(api, &format, name);
@@ -106,17 +106,17 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
             let deleted = repository.call(Method::DELETE, "", json!({})).await;
             deleted
                 .with_context(|| format!("cannot delete all of {given}; check its packages and settings"))?;
-            return finish(api, name).await;
+            return require_gone(api, name).await;
         }
     }
     // Otherwise pypi would write its index again, and a plugin would look up the deleted names at its upstream.
     parts.sort_by_key(|part| !["/simple.index", "/settings"].iter().any(|end| part.as_str().ends_with(end)));
     for (done, part) in parts.iter().enumerate() {
-        let deleted = api.find(api.request(Method::DELETE, &format!("/api/v1/repositories/{part}"))).await;
+        let deleted = api.find(api.request_of(calls::DELETE_REPOSITORY.of(part.as_str()))).await;
         deleted
             .with_context(|| format!("cannot delete {part}; {done} of {} parts are deleted", parts.len()))?;
     }
-    finish(api, name).await
+    require_gone(api, name).await
 }
 
 /// Whether pypi or a package format answers for it. The name does not tell: a plugin called npm may be the user's own.
@@ -129,22 +129,11 @@ async fn is_of_format(repository: &Managed<'_>) -> bool {
     tokio::time::timeout(PROBE_MAX, both).await.unwrap_or(false)
 }
 
-/// Also resets the settings that the core keeps, which would otherwise hold for a later repository of that name.
-async fn finish(api: &Api, name: &str) -> anyhow::Result<()> {
+async fn require_gone(api: &Api, name: &str) -> anyhow::Result<()> {
     ensure!(
         !search(api, name).await?.contains_key(name),
         "something has written to {name} meanwhile: repeat the command"
     );
-    let settings = Resource::new(api, "repository", name);
-    // A cache with this prefix serves other repositories.
-    let is_cache = |fields: &Fields| !name.starts_with("artifacts/") && fields.contains_key("upstream");
-    if let Ok(answer) = settings.read::<Fields>().await
-        && !is_cache(&answer.typed)
-        && super::resource::is_stored(&answer.typed)
-        && let Err(error) = settings.delete().await
-    {
-        eprintln!("Warning: its settings stay, and hold for a later repository of that name: {error:#}");
-    }
     Ok(())
 }
 

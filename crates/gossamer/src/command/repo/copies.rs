@@ -1,10 +1,12 @@
 //! `gossamer repo promote`, `snapshot` and `delete-snapshot`. The core copies images, and a plugin its own files.
 
 use anyhow::ensure;
-use gossamer_oci::escape;
 use gossamer_oci::refusal::Code;
 use gossamer_policy::Verb;
+use gossamer_server::api::calls::{self, Call};
 use reqwest::Method;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::api::Api;
@@ -22,6 +24,7 @@ type Done = (Value, String);
 pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<Done> {
     let RepoPromote { from, to, names, force, allow_deletions, allow_incomplete, dry_run } = options;
     let (from, to) = pair(api, from, to, Verb::Promote).await?;
+    names::warn_if_absent(api, to.name()).await;
     let fields = json!({ "from": from.name(), "repository": to.name(), "names": names, "force": force, "dry_run": dry_run });
     let (answer, unit) = match to.plugin() {
         Some(plugin) => {
@@ -36,7 +39,7 @@ pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<
                 !allow_incomplete,
                 to.refusal("gets all that you name or nothing", "leave out --allow-incomplete")
             );
-            let answer = post(api, "/api/v1/images/promote", &fields).await;
+            let answer = post(api, calls::PROMOTE_IMAGES, fields).await;
             (answer.map_err(|error| if names.is_empty() { advise_tags(error) } else { error })?, "tags")
         }
     };
@@ -75,7 +78,7 @@ pub(super) async fn snapshot(api: &Api, from: &str, to: &str, without_fetched: b
             }
             Managed::new(api, plugin, to.name()).call(Method::POST, "/snapshot", fields).await?
         }
-        None => post(api, "/api/v1/images/snapshots", &fields).await?,
+        None => post(api, calls::SNAPSHOT_IMAGES, fields).await?,
     };
     show_warning(&answer);
     Ok((answer, format!("{to} is a snapshot of {from}.")))
@@ -88,10 +91,7 @@ pub(super) async fn delete_snapshot(api: &Api, given: &str) -> anyhow::Result<Do
         Some(plugin) => {
             Managed::new(api, plugin, snapshot.name()).call(Method::DELETE, "/snapshot", json!({})).await?
         }
-        None => {
-            let path = format!("/api/v1/images/snapshots/{}", escape::path(snapshot.name()));
-            api.call(api.request(Method::DELETE, &path)).await?.typed
-        }
+        None => api.ask(calls::DELETE_IMAGE_SNAPSHOT.of(snapshot.name())).await?.json,
     };
     Ok((answer, format!("Deleted {snapshot}.")))
 }
@@ -110,6 +110,11 @@ async fn pair(api: &Api, from: &str, to: &str, verb: Verb) -> anyhow::Result<(Re
     Ok((from, to))
 }
 
-async fn post(api: &Api, path: &str, fields: &Value) -> anyhow::Result<Value> {
-    Ok(api.call(api.request(Method::POST, path).json(fields)).await?.typed)
+/// The core takes the same fields for images as a format does for its packages.
+async fn post<I: Serialize + DeserializeOwned, A>(
+    api: &Api,
+    call: Call<I, A>,
+    fields: Value,
+) -> anyhow::Result<Value> {
+    Ok(api.ask_with(call.untyped(), &serde_json::from_value(fields)?).await?.json)
 }

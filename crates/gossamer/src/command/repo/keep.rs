@@ -7,7 +7,8 @@ use std::io::IsTerminal as _;
 
 use anyhow::{Context as _, ensure};
 use gossamer_policy::Verb;
-use gossamer_server::api::KeepRule;
+use gossamer_server::api::calls;
+use gossamer_server::api::{CleanUp, KeepRule};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -203,9 +204,9 @@ impl Keeper<'_> {
     async fn preview(&self, rule: &KeepRule) -> anyhow::Result<Value> {
         match self {
             Self::Plugin(repository) => put(repository, rule, true).await,
-            Self::Core(api, name) => clean_up(api, json!({ "repository": name, "preview": rule })).await,
+            Self::Core(api, name) => clean_up(api, name, Some(rule)).await,
             Self::Wide(api, name) => {
-                let answer = clean_up(api, json!({ "repository": name, "preview": rule })).await?;
+                let answer = clean_up(api, name, Some(rule)).await?;
                 wide::with_formats(api, answer, Some(rule)).await
             }
         }
@@ -221,23 +222,26 @@ impl Keeper<'_> {
 }
 
 async fn read(api: &Api, name: &str) -> anyhow::Result<Value> {
-    let settings = Resource::new(api, "repository", name).read::<Value>().await?.typed;
+    let settings = Resource::new(api, calls::REPOSITORY_SETTINGS, name).read::<Value>().await?.typed;
     Ok(json!({ "keep": rule_in(&settings)? }))
 }
 
 async fn set(api: &Api, name: &str, rule: &KeepRule) -> anyhow::Result<Value> {
-    let resource = Resource::new(api, "repository", name);
+    let resource = Resource::new(api, calls::REPOSITORY_SETTINGS, name);
     let saving = resource.change(|fields| {
         fields.insert("keep".to_owned(), json!(rule));
         Ok(())
     });
     saving.await?;
-    let applied = clean_up(api, json!({ "repository": name })).await;
+    let applied = clean_up(api, name, None).await;
     applied.context("the rule is saved, but only the next collection will apply it")
 }
 
-async fn clean_up(api: &Api, body: Value) -> anyhow::Result<Value> {
-    Ok(api.call(api.request(Method::POST, "/api/v1/clean-up").json(&body)).await?.typed)
+async fn clean_up(api: &Api, name: &str, preview: Option<&KeepRule>) -> anyhow::Result<Value> {
+    let mut call = CleanUp::default();
+    name.clone_into(&mut call.repository);
+    call.preview = preview.cloned();
+    Ok(api.ask_with(calls::CLEAN_UP, &call).await?.json)
 }
 
 async fn put(repository: &Managed<'_>, rule: &KeepRule, is_dry_run: bool) -> anyhow::Result<Value> {

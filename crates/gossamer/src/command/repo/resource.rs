@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::TriedUpstream;
+use gossamer_server::api::{TryUpstream, calls};
 use gossamer_settings::MirrorKind;
-use reqwest::{Method, StatusCode, Url};
+use reqwest::{StatusCode, Url};
 use serde_json::{Value, json};
 
 use super::settings::{changed, changed_list, find_resource};
@@ -14,6 +14,7 @@ use super::{images, sources};
 use crate::api::Api;
 use crate::cli::RepoSet;
 use crate::command::answer::items;
+use crate::command::guard;
 use crate::command::resource::Fields;
 use crate::exit::Failure;
 use crate::print;
@@ -22,7 +23,12 @@ use crate::print;
 const LOGIN: [&str; 2] = ["username", "bearer"];
 
 /// `name` is the long one.
-pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Result<Written> {
+pub(super) async fn set(
+    api: &Api,
+    name: &str,
+    change: &RepoSet,
+    guard: Option<&guard::Edit<'_>>,
+) -> anyhow::Result<Written> {
     let given = read_files(change)?;
     let intent = if change.access.is_empty() { Intent::Settings } else { Intent::Whole };
     ensure!(
@@ -49,7 +55,7 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
         fields.insert("settings".to_owned(), settings.into());
         change_servers(fields, change, &given)
     };
-    writing::change_forcing(api, name, intent, change.force, &edit).await
+    writing::change_with(api, name, writing::Options { intent, force: change.force, guard }, &edit).await
 }
 
 /// Makes a format's repository exist, and changes nothing of one that does.
@@ -160,8 +166,9 @@ fn changed_server(mut upstream: Fields, change: &RepoSet, given: &Fields) -> any
 
 /// A failure is a warning, because an upstream may be set while it is down. None if it cannot be tried.
 pub(super) async fn try_upstream(api: &Api, name: &str) -> Option<Value> {
-    let request = api.request(Method::POST, "/api/v1/try-upstream").json(&json!({ "repository": name }));
-    match api.call::<TriedUpstream>(request).await {
+    let mut call = TryUpstream::default();
+    name.clone_into(&mut call.repository);
+    match api.ask_with(calls::TRY_UPSTREAM, &call).await {
         Ok(answer) => {
             if let Some(failure) = &answer.typed.failure {
                 eprintln!("Warning: the upstream is saved, but does not work: {}", print::visible(failure));

@@ -1,9 +1,12 @@
 //! `gossamer repo set` and `settings`: the upstream of a repository, and the rules for it.
 
 use anyhow::{Context as _, ensure};
-use gossamer_guards::Guard;
+use gossamer_guards::{Guard, Scope};
+use gossamer_server::api::calls;
 use serde_json::{Map, Value, json};
 
+use super::keep::pattern_of;
+use super::showing::print_answer;
 use super::writing::Written;
 use super::{images, members, resource};
 use crate::api::Api;
@@ -19,18 +22,17 @@ use crate::{duration, names, print};
 type Settings = Map<String, Value>;
 
 pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Result<()> {
-    if given.contains('*') {
-        let name = guard::name_of(api, given).await?;
-        let resource = find_resource(api, &name).await?.filter(|it| it.contains_key("settings"));
+    if is_wide(given) {
+        let name = wide_name(api, given).await?;
+        let resource = find_resource(api, &name).await?.filter(resource::is_stored);
         if resource.is_none() {
             return guard::print(&guard::read(api, &name).await?, output);
         }
-        // An owner sees a pattern's immutable tags, but not its guard.
         let guard = guard::read(api, &name).await.ok().filter(|it| it.revision.as_deref() != Some("0"));
         return print_answer(json!({}), resource, guard.as_slice(), output);
     } else if names::is_image(api, given).await? {
         let resource: Settings =
-            Resource::new(api, "repository", given.trim_matches('/')).read().await?.typed;
+            Resource::new(api, calls::REPOSITORY_SETTINGS, given.trim_matches('/')).read().await?.typed;
         if !resource::is_stored(&resource) && !resource.contains_key("upstream") {
             names::warn_if_absent(api, given.trim_matches('/')).await;
         }
@@ -59,31 +61,44 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
     Ok(())
 }
 
-/// The guard comes first, so that a new upstream is never without it.
 async fn save(api: &Api, change: &RepoSet, output: Output) -> anyhow::Result<()> {
-    let is_pattern = change.repository.contains('*');
+    let given = change.repository.as_str();
     ensure!(
-        !is_pattern || change.suits_pattern(),
-        "a pattern can have only a guard, such as --refuse, and --immutable"
+        !is_wide(given) || change.suits_pattern(),
+        "a pattern can have only a guard, such as --refuse, --readers and --immutable"
     );
     images::refuse_own_address(&api.address().parse()?, change)?;
     if change.guard.is_empty() {
-        return set_others(api, change, &[], output).await;
+        return set_others(api, change, None, output).await;
     }
-    let mut name = guard::name_of(api, &change.repository).await?;
+    let mut name =
+        if is_wide(given) { wide_name(api, given).await? } else { guard::name_of(api, given).await? };
     let gets_source = change.upstream.is_some() || !change.include.is_empty();
-    if gets_source && !name.starts_with("artifacts/") && !name.contains('*') {
+    if gets_source && !name.starts_with("artifacts/") && !is_wide(&name) {
         name += "/**";
     }
-    let guard = guard::set(api, &name, &change.guard, change.remove).await?;
     if !change.is_empty() {
-        return set_others(api, change, &[guard], output).await.context("only the guard was saved");
+        let edit = guard::Edit::new(&name, &change.guard, change.remove)?;
+        return set_others(api, change, Some(&edit), output).await;
     }
-    if !name.contains('*') {
+    let guard = guard::set(api, &name, &change.guard, change.remove).await?;
+    if !is_wide(&name) {
         names::warn_if_absent(api, &name).await;
         warn_if_only_own(api, &guard).await;
     }
     guard::print(&guard, output)
+}
+
+/// Whether it names a pattern or a team.
+pub(super) fn is_wide(given: &str) -> bool {
+    !matches!(Scope::of(given), Scope::Repository(_))
+}
+
+async fn wide_name(api: &Api, given: &str) -> anyhow::Result<String> {
+    if let Scope::Team(_) = Scope::of(given) {
+        return Ok(given.to_owned());
+    }
+    pattern_of(api, given).await
 }
 
 async fn warn_if_only_own(api: &Api, guard: &Guard) {
@@ -101,15 +116,41 @@ async fn warn_if_only_own(api: &Api, guard: &Guard) {
     }
 }
 
-async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Output) -> anyhow::Result<()> {
+async fn set_others(
+    api: &Api,
+    change: &RepoSet,
+    guard: Option<&guard::Edit<'_>>,
+    output: Output,
+) -> anyhow::Result<()> {
     ensure!(
         !change.is_empty(),
         "name a setting to change, such as --upstream URL; `gossamer repo show` shows them"
     );
-    let is_image = is_for_images(api, change).await?;
-    let of_format = (!is_image).then(|| Managed::parse(api, &change.repository)).transpose()?;
-    let name = of_format.as_ref().map_or(change.repository.trim_matches('/'), |it| &it.name);
-    let Written { resource, warnings } = resource::set(api, name, change).await?;
+    let given = change.repository.as_str();
+    let (name, of_format) = if is_wide(given) {
+        let name = wide_name(api, given).await?;
+        let is_of_format = name.starts_with("artifacts/");
+        ensure!(
+            !is_of_format || change.immutable.is_empty(),
+            "{given} names repositories of a format, and only images have --immutable"
+        );
+        (name, None)
+    } else if is_for_images(api, change).await? {
+        (given.trim_matches('/').to_owned(), None)
+    } else {
+        let repository = Managed::parse(api, given)?;
+        (repository.name.clone(), Some(repository))
+    };
+    let name = name.as_str();
+
+    let Written { resource, guard: saved_guard, warnings } = resource::set(api, name, change, guard).await?;
+    if let Some((edit, saved)) = guard.zip(saved_guard.as_ref()) {
+        edit.warn(saved);
+    }
+    let is_prefix = of_format.is_none() && resource.as_ref().is_some_and(resource::is_prefix);
+    if !change.access.readers.is_empty() && !change.remove && !is_wide(name) && !is_prefix {
+        names::warn_if_absent(api, name).await;
+    }
     let mut answer = match &of_format {
         Some(repository) => repository.settings().await.unwrap_or_else(|_| json!({})),
         None => json!({}),
@@ -131,20 +172,16 @@ async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Outpu
     {
         fields.insert("tried".to_owned(), tried);
     }
-    if is_image && change.upstream.is_some() {
+    if of_format.is_none() && change.upstream.is_some() {
         eprintln!("{name} is a cache for images: pull {name}/IMAGE.");
     }
     images::advise_on_hosts(name, change);
-    print_answer(answer, resource, guards, output)
+    print_answer(answer, resource, saved_guard.as_slice(), output)
 }
 
 async fn is_for_images(api: &Api, change: &RepoSet) -> anyhow::Result<bool> {
     let given = change.repository.as_str();
-    if given.contains('*') {
-        let is_of_format = guard::name_of(api, given).await?.starts_with("artifacts/");
-        ensure!(!is_of_format, "{given} names repositories of a format, and only images have --immutable");
-        return Ok(true);
-    } else if change.is_about_packages() {
+    if change.is_about_packages() {
         return Ok(names::resolve(api, given).await?.plugin().is_none());
     }
     names::is_image(api, given).await
@@ -152,7 +189,7 @@ async fn is_for_images(api: &Api, change: &RepoSet) -> anyhow::Result<bool> {
 
 /// None for a user who may only read what the format keeps.
 pub(super) async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Option<Settings>> {
-    match Resource::new(api, "repository", name).read().await {
+    match Resource::new(api, calls::REPOSITORY_SETTINGS, name).read().await {
         Ok(answer) => Ok(Some(answer.typed)),
         Err(error) if Failure::status_of(&error).is_some_and(|status| status.is_client_error()) => Ok(None),
         Err(error) => Err(error),
@@ -264,58 +301,4 @@ pub(super) fn changed_options(
 pub(super) fn absent(name: &str, key: &str) -> Failure {
     Failure::new(Class::NotFound, format!("{name:?} is not in {key}, so nothing was changed"))
         .advise("Write it as `gossamer repo show` shows it.")
-}
-
-/// `answer` is the format's, and `resource` the core's.
-fn print_answer(
-    mut answer: Value,
-    resource: Option<Settings>,
-    guards: &[Guard],
-    output: Output,
-) -> anyhow::Result<()> {
-    let mut settings = answer.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
-    if let Some((resource, fields)) = resource.zip(answer.as_object_mut()) {
-        settings.extend(resource::rows(&resource, settings.get("upstream")));
-        settings.extend(resource::reach(&resource, fields.get("cache")));
-        // Images have no format that would answer, and a script reads the same key for every kind.
-        if let Some(stored) = resource.get("settings") {
-            fields.entry("settings").or_insert_with(|| stored.clone());
-        }
-        fields.insert("resource".to_owned(), resource.into());
-    }
-    if let Some(keys) = settings.get_mut("options").and_then(|options| options.get_mut("gpg_key")) {
-        *keys = json!("(set)");
-    }
-    if let Some(fields) = answer.as_object_mut().filter(|_| !guards.is_empty()) {
-        fields.insert("guards".to_owned(), json!(guards));
-    }
-    let row = |(key, value): (&String, &Value)| match key
-        .strip_suffix("_seconds")
-        .filter(|key| *key != "tag")
-        .zip(value.as_u64())
-    {
-        Some((key, seconds)) => [key.to_owned(), duration::text(seconds)],
-        None => [key.clone(), Some(cell(value)).filter(|cell| !cell.is_empty()).unwrap_or("-".to_owned())],
-    };
-    match output {
-        Output::Json => print::json(&answer)?,
-        Output::Text => print::table(["SETTING", "VALUE"], &settings.iter().map(row).collect::<Vec<_>>()),
-    }
-    if output == Output::Text && !guards.is_empty() {
-        println!();
-        guard::table(guards);
-    }
-    Ok(())
-}
-
-fn cell(value: &Value) -> String {
-    match value {
-        Value::Null => String::new(),
-        Value::String(text) => text.replace(char::is_control, " "),
-        Value::Array(list) => list.iter().map(cell).collect::<Vec<_>>().join(", "),
-        Value::Object(map) => {
-            map.iter().map(|(key, value)| format!("{key}={}", cell(value))).collect::<Vec<_>>().join(", ")
-        }
-        Value::Bool(_) | Value::Number(_) => value.to_string(),
-    }
 }

@@ -26,7 +26,7 @@ pub(in crate::command) async fn delete(
     is_forever: bool,
 ) -> anyhow::Result<(Value, String)> {
     let (repository, reference) = parse(name)?;
-refuse_group(api, &repository, &reference).await?;
+    refuse_group(api, &repository, &reference).await?;
     let ask = |what: &str| if is_confirmed { Ok(()) } else { confirm(name, &format!("Delete {what}?")) };
     if is_forever {
         ask(&format!("the image {name} for good"))?;
@@ -53,18 +53,22 @@ refuse_group(api, &repository, &reference).await?;
 
 /// The image is a member's, whose other users would lose it too. So the user must name the member.
 async fn refuse_group(api: &Api, repository: &RepositoryName, reference: &Reference) -> anyhow::Result<()> {
-let ResolvedName { group, member, .. } = names::resolve(api, repository.as_str()).await?.answer;
-let Some(group) = group else { return Ok(()) };
-let failure = match member {
-Some(member) => {
-let separator = if reference.tag().is_some() { ':' } else { '@' };
-Failure::new(Class::Failed, format!("{group} is a group, and serves {repository} from {member}"))
-.advise(format!("Delete it there: `gossamer repo delete {member}{separator}{reference}`."))
-}
-None => Failure::new(Class::Failed, format!("{group} is a group, whose images are stored in its members"))
-.advise(format!("Delete it in the member. `gossamer ls {group}` shows those that you may read.")),
-};
-Err(failure.into())
+    let ResolvedName { group, member, .. } = names::resolve(api, repository.as_str()).await?.answer;
+    let Some(group) = group else { return Ok(()) };
+    let failure = match member {
+        Some(member) => {
+            let separator = if reference.tag().is_some() { ':' } else { '@' };
+            Failure::new(Class::Failed, format!("{group} is a group, and serves {repository} from {member}"))
+                .advise(format!("Delete it there: `gossamer repo delete {member}{separator}{reference}`."))
+        }
+        None => {
+            Failure::new(Class::Failed, format!("{group} is a group, whose images are stored in its members"))
+                .advise(format!(
+                    "Delete it in the member. `gossamer ls {group}` shows those that you may read."
+                ))
+        }
+    };
+    Err(failure.into())
 }
 
 /// Also the image of a tag that was deleted before, which is still there.
@@ -165,10 +169,11 @@ async fn find(
     reference: &Reference,
 ) -> anyhow::Result<ArtifactDetails> {
     let mut query = ArtifactQuery::default();
-query.stored = repository.to_string();
-let (kind, field) = if reference.tag().is_some() { ("tag", &mut query.tag) } else { ("digest", &mut query.digest) };
-*field = Some(reference.to_string());
-let Some(answer) = if_found(api.ask_with(calls::ARTIFACT, &query).await)? else {
+    query.stored = repository.to_string();
+    let (kind, field) =
+        if reference.tag().is_some() { ("tag", &mut query.tag) } else { ("digest", &mut query.digest) };
+    *field = Some(reference.to_string());
+    let Some(answer) = if_found(api.ask_with(calls::ARTIFACT, &query).await)? else {
         let unknown = Failure::new(Class::NotFound, format!("{repository} has no {kind} {reference}"));
         return Err(unknown.advise(format!("See `gossamer ls {repository}`.")).into());
     };

@@ -2,9 +2,11 @@
 
 use anyhow::{Context as _, ensure};
 use gossamer_oci::Digest;
-use gossamer_server::api::{Deletion, Deletions, DroppedDeletions, UndoneDeletions};
+use gossamer_server::api::calls;
+use gossamer_server::api::{
+    Deletion, Deletions, DeletionsQuery, DroppedDeletions, NamedDeletions, UndoneDeletions,
+};
 use gossamer_wildcard::split_version;
-use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::api::{Answer, Api};
@@ -12,8 +14,6 @@ use crate::cli::Output;
 use crate::command::managed::Managed;
 use crate::exit::Failure;
 use crate::{names, print, size};
-
-const PATH: &str = "/api/v1/deletions";
 
 pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output) -> anyhow::Result<()> {
     // An image can be named as it was deleted.
@@ -24,9 +24,7 @@ pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output
     if names.is_empty() {
         return list(api, given, &repository, output).await;
     }
-    let body = json!({ "repository": repository, "names": names });
-    let answer =
-        api.call::<UndoneDeletions>(api.request(Method::POST, &format!("{PATH}/undo")).json(&body)).await?;
+    let answer = api.ask_with(calls::UNDO_DELETIONS, &named(&repository, &names)).await?;
     answer.print(output, |undone| {
         undone.restored.iter().for_each(|deletion| println!("Restored {}", print::visible(&deletion.name)));
         if undone.has_restored_settings {
@@ -50,7 +48,7 @@ pub(in crate::command) async fn full_name(api: &Api, given: &str) -> anyhow::Res
 }
 
 async fn list(api: &Api, given: &str, repository: &str, output: Output) -> anyhow::Result<()> {
-    let answer = read(api, &[("repository", repository)]).await?;
+    let answer = read(api, repository, None).await?;
     if answer.typed.deleted.is_empty() {
         names::warn_if_absent(api, repository).await;
     }
@@ -87,23 +85,19 @@ pub(in crate::command) async fn forever(
     deleting: impl Future<Output = anyhow::Result<(Value, String)>>,
 ) -> anyhow::Result<(Value, String)> {
     // A format can take a name for several versions, or for another spelling of one.
-    let query = [("repository", repository), ("name", split_version(name).0)];
-    let earlier = read(api, &query).await?.typed.deleted;
+    let package = Some(split_version(name).0);
+    let earlier = read(api, repository, package).await?.typed.deleted;
     let deleted = deleting.await;
     if deleted.as_ref().is_err_and(|error| !Failure::is_not_found(error)) {
         return deleted;
     }
     let is_new = |deletion: &Deletion| !deletion.is_by_rule && !earlier.contains(deletion);
-    let is_named =
-        read(api, &[("repository", repository), ("name", name)]).await?.typed.deleted.iter().any(is_new);
-    let mut names = read(api, &query).await?.typed.deleted;
+    let is_named = read(api, repository, Some(name)).await?.typed.deleted.iter().any(is_new);
+    let mut names = read(api, repository, package).await?.typed.deleted;
     // Others may delete other versions at the same time.
     names.retain(|deletion| !is_named && name != "*" && is_new(deletion));
     let names: Vec<_> = names.iter().map(|deletion| deletion.name.as_str()).chain([name]).collect();
-    let request = api.request(Method::POST, &format!("{PATH}/drop"));
-    let dropped = api
-        .call::<DroppedDeletions>(request.json(&json!({ "repository": repository, "names": names })))
-        .await;
+    let dropped = api.ask_with(calls::DROP_DELETIONS, &named(repository, &names)).await;
     let ((mut answer, sentence), dropped) = match (deleted, dropped) {
         (Err(error), Err(_)) => return Err(error),
         // The repository was empty.
@@ -125,7 +119,7 @@ pub(in crate::command) async fn forever(
 
 /// The image that had this tag when it was last deleted.
 pub(super) async fn image_of(api: &Api, repository: &str, tag: &str) -> anyhow::Result<Option<Digest>> {
-    let deleted = read(api, &[("repository", repository), ("name", tag)]).await?.typed.deleted;
+    let deleted = read(api, repository, Some(tag)).await?.typed.deleted;
     Ok(deleted.into_iter().find_map(|deletion| deletion.digest?.parse().ok()))
 }
 
@@ -150,6 +144,16 @@ fn remains(DroppedDeletions { copies, sharing_layers, unnamed, .. }: &DroppedDel
     lines.join("\n")
 }
 
-async fn read(api: &Api, query: &[(&str, &str)]) -> anyhow::Result<Answer<Deletions>> {
-    api.call(api.request(Method::GET, PATH).query(query)).await
+async fn read(api: &Api, repository: &str, name: Option<&str>) -> anyhow::Result<Answer<Deletions>> {
+    let mut query = DeletionsQuery::default();
+    repository.clone_into(&mut query.repository);
+    query.name = name.map(str::to_owned);
+    api.ask_with(calls::DELETIONS, &query).await
+}
+
+fn named(repository: &str, names: &[&str]) -> NamedDeletions {
+    let mut named = NamedDeletions::default();
+    repository.clone_into(&mut named.repository);
+    named.names = names.iter().map(|name| (*name).to_owned()).collect();
+    named
 }

@@ -4,12 +4,15 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
+use gossamer_guards::Guard;
+use gossamer_server::api::calls;
 use gossamer_settings::MirrorKind;
 use reqwest::{Method, StatusCode, Url};
 use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::command::answer::{items, text};
+use crate::command::guard;
 use crate::command::managed::Managed;
 use crate::command::ostree::with_flag;
 use crate::command::resource::{Fields, Resource};
@@ -29,9 +32,19 @@ pub(in crate::command) enum Intent {
     Settings,
 }
 
+#[derive(Clone, Copy)]
+pub(super) struct Options<'a> {
+    pub intent: Intent,
+    /// The flag of `repo set`.
+    pub force: bool,
+    /// A change that is made in the same transaction.
+    pub guard: Option<&'a guard::Edit<'a>>,
+}
+
 pub(in crate::command) struct Written {
     /// The resource as it is now, unless the format was written to.
     pub resource: Option<Fields>,
+    pub guard: Option<Guard>,
     pub warnings: Vec<String>,
 }
 
@@ -42,26 +55,33 @@ pub(in crate::command) async fn change(
     intent: Intent,
     edit: Edit<'_>,
 ) -> anyhow::Result<Written> {
-    change_forcing(api, name, intent, false, edit).await
+    change_with(api, name, Options { intent, force: false, guard: None }, edit).await
 }
 
-/// `force` is that of `repo set`.
-pub(super) async fn change_forcing(
+pub(super) async fn change_with(
     api: &Api,
     name: &str,
-    intent: Intent,
-    force: bool,
+    Options { intent, force, guard }: Options<'_>,
     edit: Edit<'_>,
 ) -> anyhow::Result<Written> {
     if force && MirrorKind::of(name).is_some() {
         replace_unreadable(&Managed::parse(api, name)?, edit).await?;
     }
     let query = format!("warnings=true&force={force}&create={}", intent == Intent::Settings);
-    let has_fallback = intent == Intent::Settings && name.starts_with("artifacts/");
-    match Resource::new(api, "repository", name).with_query(&query).change(edit).await {
+    let has_fallback = guard.is_none() && intent == Intent::Settings && name.starts_with("artifacts/");
+    let resource = Resource::new(api, calls::REPOSITORY_SETTINGS, name).with_query(&query);
+    let changing = resource.change_asking(async |fields| {
+        edit(fields)?;
+        if let Some(guard) = guard {
+            fields.insert("guard".to_owned(), json!(guard.edited(api).await?));
+        }
+        Ok(())
+    });
+    match changing.await {
         Ok(mut answer) => {
             answer.typed.remove("warnings");
-            Ok(Written { warnings: warnings(&answer.json), resource: Some(answer.typed) })
+            let guard = answer.typed.remove("guard").map(serde_json::from_value).transpose()?;
+            Ok(Written { warnings: warnings(&answer.json), resource: Some(answer.typed), guard })
         }
         Err(error) if has_fallback && may_suit_format(&error) => {
             change_in_format(&Managed::parse(api, name)?, force, edit).await
@@ -108,7 +128,7 @@ async fn change_in_format(repository: &Managed<'_>, force: bool, edit: Edit<'_>)
         let fields =
             with_flag(json!({ "settings": settings, "revision": text(&stored, "revision") }), "force", force);
         let conflict = match repository.call(Method::PUT, "/settings", fields).await {
-            Ok(answer) => return Ok(Written { resource: None, warnings: warnings(&answer) }),
+            Ok(answer) => return Ok(Written { resource: None, guard: None, warnings: warnings(&answer) }),
             Err(error) => error.context(format!("cannot change the settings of {repository}")),
         };
         if Failure::status_of(&conflict) != Some(StatusCode::CONFLICT) {

@@ -107,7 +107,7 @@ fn account(name: &str) -> &str {
 }
 
 fn user<'a>(api: &'a Api, name: &str) -> Resource<'a> {
-    Resource::new(api, "user", account(name))
+    Resource::new(api, calls::USER, account(name))
 }
 
 async fn set(api: &Api, name: &str, key: &str, value: Value) -> anyhow::Result<()> {

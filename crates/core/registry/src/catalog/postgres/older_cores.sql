@@ -13,3 +13,8 @@ INSERT INTO credentials (key, owner, record, expires)
 SELECT 'plugin/' || plugin, '', '{"last_good":{"since_ms":0,"announcement":null}}', 9223372036854775807
 FROM (SELECT plugin FROM low_water_marks UNION SELECT plugin FROM lane_cursors) subscribers
 WHERE plugin NOT LIKE '%:%' ON CONFLICT DO NOTHING;
+
+-- Only administrators could set the guard of a pattern, so the owners of a team must not be able to lift one that exists.
+INSERT INTO resources (kind, name, revision, record)
+SELECT 'administered-guard', name, revision, '{}' FROM resources WHERE kind = 'guard' AND name LIKE '%*%'
+ON CONFLICT DO NOTHING;

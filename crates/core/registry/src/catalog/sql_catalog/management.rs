@@ -10,7 +10,7 @@ use crate::catalog::Catalog as _;
 use crate::catalog::column::{parsed, unsigned};
 use crate::catalog::history::{self, HistoryOf, HistoryRow};
 use crate::catalog::management::ManagementCatalog;
-use crate::catalog::resources::{self, ResourceRow, ResourcesVersion};
+use crate::catalog::resources::{self, ResourceRow, ResourceUpdate, ResourcesVersion};
 use crate::catalog::sql::{self, Connection, Optional, ValueRef};
 use crate::catalog::verdicts;
 use crate::model::browse::SLICE;
@@ -27,6 +27,10 @@ impl ManagementCatalog for SqlCatalog {
 
     fn resources(&self) -> Result<Vec<ResourceRow>, Error> {
         self.readers.with(resources::read)
+    }
+
+    fn resource_update(&self, known: ResourcesVersion) -> Result<Option<ResourceUpdate>, Error> {
+        self.readers.with(|connection| resources::read_update(connection, known))
     }
 
     fn verdicts(&self, key: &str) -> Result<Option<String>, Error> {

@@ -12,6 +12,8 @@ use gossamer_oci::RepositoryName;
 use gossamer_registry::Error;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_browse::content::deleted::{Named, named, to_undo};
+use gossamer_server_browse::content::{Place, failed, shown_name, turn};
 use gossamer_server_resources::resources::Resources;
 use http::StatusCode;
 use http::request::Parts;
@@ -19,8 +21,6 @@ use http::request::Parts;
 use self::settings::DeletedSettings;
 use super::Admin;
 use super::input::{BodyOf, QueryOf, bad, body, query};
-use crate::content::deleted::{Named, named, to_undo};
-use crate::content::{Place, failed, shown_name, turn};
 use crate::http::problem::Problem;
 use crate::http::v2::{Failure, repositories};
 
@@ -74,6 +74,14 @@ pub(super) async fn undo(
         && !restores_settings
     {
         return Err(not_found(&repository, name));
+    }
+    let mut deleted = selected.iter().filter_map(|named| named.rows.first()).map(|row| row.at).min();
+    if restores_settings {
+        deleted = settings.earliest;
+    }
+    if let Some((resources, deleted)) = parts.extensions.get::<Arc<Resources>>().zip(deleted) {
+        let restored = resources.restore_guard(&repository, deleted).await;
+        restored.map_err(|error| super::resources::problem(&by, error))?;
     }
     let mut answer = api::UndoneDeletions::default();
     answer

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, State};
-use axum::routing::{get, post};
+use axum::routing::post;
 use axum::{Extension, Json, Router};
 use gossamer_guards::calls::{
     ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, DOWNLOAD_PATH, DownloadQuery, HIDING_PATH, HidingQuery,
@@ -21,7 +21,7 @@ use http::StatusCode;
 
 use super::detours::Detours;
 use super::input::{BodyOf, QueryOf, body, query};
-use crate::http::handler::boxed;
+use crate::http::handler::{Serve as _, boxed};
 use crate::http::problem::Problem;
 
 type Shared = State<(Arc<Gateway>, Arc<Guards>)>;
@@ -29,11 +29,10 @@ type Shared = State<(Arc<Gateway>, Arc<Guards>)>;
 pub(in crate::http) fn for_users(gateway: &Arc<Gateway>, guards: &Arc<Guards>) -> Router {
     let state = (Arc::clone(gateway), Arc::clone(guards));
     Router::new()
-        .route("/api/v1/advisories", get(boxed(&state, sources)))
-        .route("/api/v1/affected", get(boxed(&state, affected)))
-        .route("/api/v1/covering-guards", get(boxed(&state, covering)))
-        .route("/api/v1/guard-warnings", get(boxed(&state, warnings)))
-        .with_state(())
+        .serve(api::calls::ADVISORIES, &state, sources)
+        .serve(api::calls::AFFECTED, &state, affected)
+        .serve(api::calls::COVERING_GUARDS, &state, covering)
+        .serve(api::calls::GUARD_WARNINGS, &state, warnings)
 }
 
 pub(in crate::http) fn for_nodes(guards: &Arc<Guards>) -> Router {

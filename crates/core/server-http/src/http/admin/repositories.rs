@@ -5,7 +5,6 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::{Extension, Path, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::delete;
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
 use gossamer_oci::refusal::Code;
@@ -18,12 +17,12 @@ use http::header::ALLOW;
 use http::request::Parts;
 
 use super::Admin;
-use crate::http::handler::boxed;
+use crate::http::handler::Serve as _;
 use crate::http::problem::Problem;
 use crate::http::v2::{Failure, repositories};
 
 pub(super) fn router(admin: &Arc<Admin>) -> Router {
-    Router::new().route("/api/v1/repositories/{*name}", delete(boxed(admin, remove)))
+    Router::new().serve(api::calls::DELETE_REPOSITORY, admin, remove)
 }
 
 /// Answers 202 with the sequence of the event, 404 if there is no such repository, or 405 if deletes are turned off.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use gossamer_node::Chain;
 use gossamer_server_access::access::{Access, Action, Missing, Principal, Refusal};
 use gossamer_server_api::api;
+use gossamer_server_api::api::calls::{self, Endpoint};
 use gossamer_server_base::error;
 use gossamer_server_resources::resources::{Document, Error, Kind, Resources};
 use http::{Extensions, StatusCode};
@@ -19,7 +19,7 @@ use super::access_tokens;
 use super::formats::Formats;
 use super::input::{BodyOf, QueryOf, body, query};
 use crate::activity::Activity;
-use crate::http::handler::boxed;
+use crate::http::handler::{Serve as _, boxed, route};
 use crate::http::logs::{self, Actor, Change};
 use crate::http::problem::Problem;
 
@@ -53,29 +53,54 @@ pub(in crate::http) fn router(
     let mut router = Router::new();
     for kind in Kind::ALL {
         let state = (Arc::clone(resources), formats.clone(), kind);
-        // A DELETE below `repositories` deletes the content, and `plugins` has what is announced.
-        let is_taken = matches!(kind, Kind::Repository | Kind::Plugin);
-        let path = if is_taken { format!("{}-settings", kind.word()) } else { kind.plural() };
-        let one = get(boxed(&state, show)).put(boxed(&state, put)).delete(boxed(&state, delete));
-        router = router
-            .route(&format!("/api/v1/{path}"), get(boxed(&state, list)))
-            .route(&format!("/api/v1/{path}/{{*name}}"), one);
+        let [all, one, written, deleted] = endpoints(kind);
+        router = route(router, all, boxed(&state, list));
+        router = route(router, one, boxed(&state, show));
+        router = route(router, written, boxed(&state, put));
+        router = route(router, deleted, boxed(&state, delete));
     }
-    let large = DefaultBodyLimit::max(FILE_BYTES_MAX);
-    let small = DefaultBodyLimit::max(OPEN_BYTES_MAX);
     let with_formats = (Arc::clone(resources), formats.clone(), Arc::clone(activity));
     let both = (Arc::clone(resources), Arc::clone(access));
-    router
-        .route("/api/v1/export", get(boxed(&with_formats, export)))
-        .route("/api/v1/apply", post(boxed(&with_formats, apply)).layer(large))
-        .route("/api/v1/plugin-rollouts/{name}", post(boxed(resources, roll_out)))
-        .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
-        .route("/api/v1/rebind-users", post(boxed(resources, rebind)))
-        .route("/api/v1/lookup-user", get(boxed(access, super::lookup::user)))
+    let with_files = Router::new()
+        .serve(calls::APPLY, &with_formats, apply)
+        .serve(calls::IMPORT_USERS, resources, import)
+        .route_layer(DefaultBodyLimit::max(FILE_BYTES_MAX));
+    let open = Router::new()
+        .serve(calls::CHANGE_PASSWORD, &both, change_password)
+        .serve(calls::EXCHANGE_TOKEN, &both, exchange)
+        .route_layer(DefaultBodyLimit::max(OPEN_BYTES_MAX));
+    router = route(router, calls::ROLL_OUT_PLUGIN.endpoint(), boxed(resources, roll_out));
+    route(router, calls::EXPORT.endpoint(), boxed(&with_formats, export))
+        .serve(calls::REBIND_USERS, resources, rebind)
+        .serve(calls::LOOK_UP_USER, access, super::lookup::user)
+        .merge(with_files)
         .route_layer(from_fn_with_state(Arc::clone(access), refuse_visitors))
-        .route("/api/v1/password", post(boxed(&both, change_password)).layer(small))
-        .route("/api/v1/exchange", post(boxed(&both, exchange)).layer(small))
-        .with_state(())
+        .merge(open)
+}
+
+/// Those that list, read, write and delete the resources of a kind.
+fn endpoints(kind: Kind) -> [Endpoint; 4] {
+    macro_rules! of {
+        ($($call:ident),*) => { [$(calls::$call.endpoint()),*] };
+    }
+    match kind {
+        Kind::User => of!(USERS, USER, PUT_USER, DELETE_USER),
+        Kind::Team => of!(TEAMS, TEAM, PUT_TEAM, DELETE_TEAM),
+        Kind::Rule => of!(RULES, RULE, PUT_RULE, DELETE_RULE),
+        Kind::Repository => {
+            of!(
+                ALL_REPOSITORY_SETTINGS,
+                REPOSITORY_SETTINGS,
+                PUT_REPOSITORY_SETTINGS,
+                DELETE_REPOSITORY_SETTINGS
+            )
+        }
+        Kind::Webhook => of!(WEBHOOKS, WEBHOOK, PUT_WEBHOOK, DELETE_WEBHOOK),
+        Kind::Guard => of!(GUARDS, GUARD, PUT_GUARD, DELETE_GUARD),
+        Kind::Plugin => {
+            of!(ALL_PLUGIN_SETTINGS, PLUGIN_SETTINGS, PUT_PLUGIN_SETTINGS, DELETE_PLUGIN_SETTINGS)
+        }
+    }
 }
 
 /// Before a body is read.

@@ -9,6 +9,7 @@ use gossamer_events::Sequence;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{DeletedBy, Keepers};
 use gossamer_server_access::access::Action;
+use gossamer_server_browse::content::deleted::Named;
 use gossamer_server_resources::resources::Resources;
 use gossamer_settings::images::{NOTES, below};
 use http::request::Parts;
@@ -17,7 +18,6 @@ use super::error::Failure;
 use super::guards::{deletes, hiding};
 use super::query::Query;
 use super::{Call, Shared, V2, manifests};
-use crate::content::deleted::Named;
 use crate::http::image_names;
 use crate::image_groups;
 
@@ -47,8 +47,8 @@ async fn delete_checked(call: &Call<'_>, repository: &RepositoryName) -> Result<
     let deleted = call.registry().delete_repository(repository, manifests::author(call)).await?;
     if let Some(resources) = call.parts.extensions.get::<Arc<Resources>>() {
         let unended =
-            |error| Failure::NotYet(format!("{repository} is deleted, but its readers stay: {error}"));
-        Box::pin(resources.end_readers(repository)).await.map_err(unended)?;
+            |error| Failure::NotYet(format!("{repository} is deleted, but its settings stay: {error}"));
+        Box::pin(resources.end_settings(repository)).await.map_err(unended)?;
     }
     Ok(deleted)
 }

@@ -1,6 +1,7 @@
 //! Turns the source's proxies and groups into settings here. What a repository has already stays.
 
 use anyhow::{Context as _, ensure};
+use gossamer_server::api::calls;
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -54,10 +55,11 @@ pub(super) async fn stored(api: &Api, repository: &Repository) -> anyhow::Result
         let mut answer = Managed::new(api, repository.plugin(), &repository.name).settings().await?;
         return Ok(answer.get_mut("settings").map(Value::take).unwrap_or_default());
     }
-    let resource = match Resource::new(api, "repository", &repository.name).read::<Value>().await {
-        Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => Value::Null,
-        answer => answer?.json,
-    };
+    let resource =
+        match Resource::new(api, calls::REPOSITORY_SETTINGS, &repository.name).read::<Value>().await {
+            Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => Value::Null,
+            answer => answer?.json,
+        };
     let mut settings = resource.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
     settings.extend(resource.pointer("/upstream/url").map(|url| ("upstream".to_owned(), url.clone())));
     Ok(settings.into())

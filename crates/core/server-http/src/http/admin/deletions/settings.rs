@@ -8,12 +8,12 @@ use gossamer_registry::deleted::{Deleted, DeletedBy};
 use gossamer_registry::{Error, Page, Registry};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
+use gossamer_server_browse::content::deleted::Named;
+use gossamer_server_browse::content::{Place, failed, shown_name};
 use gossamer_server_resources::resources::Resources;
 use http::request::Parts;
 
 use super::reason;
-use crate::content::deleted::Named;
-use crate::content::{Place, failed, shown_name};
 use crate::http::admin::Admin;
 use crate::http::admin::formats::Formats;
 use crate::http::admin::input::bad;
@@ -30,6 +30,8 @@ pub(super) struct DeletedSettings {
     of_catalog: Option<api::RepositoryResource>,
     /// A group's records of the sources of its names.
     sources: BTreeMap<(RepositoryName, Tag), Digest>,
+    /// When the first of all that can come back was deleted.
+    pub(super) earliest: Option<time::OffsetDateTime>,
 }
 
 impl DeletedSettings {
@@ -69,17 +71,13 @@ impl DeletedSettings {
             }
         }
         let rows = content.iter().flat_map(|named| &named.rows).chain(of_format.values());
-        let times: Vec<_> = rows.map(|row| row.at.unix_timestamp().unsigned_abs()).collect();
+        let earliest = rows.map(|row| row.at).min();
         let mut of_catalog = None;
-        if let Some(resources) = parts.extensions.get::<Arc<Resources>>() {
-            let reset = resources.reset_with_deletion(repository, &times).await;
-            of_catalog = reset.map_err(|error| failed(&std::io::Error::other(error).into()))?;
+        if let Some((resources, earliest)) = parts.extensions.get::<Arc<Resources>>().zip(earliest) {
+            let ended = resources.ended_settings(repository, earliest).await;
+            of_catalog = ended.map_err(|error| failed(&std::io::Error::other(error).into()))?;
         }
-        // Readers do not come back.
-        of_catalog.take_if(|it| {
-            it.upstream.is_none() && it.logins.is_empty() && it.keep.is_none() && it.settings.is_empty()
-        });
-        Ok(Self { repository: repository.to_owned(), of_format, of_catalog, sources })
+        Ok(Self { repository: repository.to_owned(), of_format, of_catalog, sources, earliest })
     }
 
     pub(super) fn is_empty(&self) -> bool {

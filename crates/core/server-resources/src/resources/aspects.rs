@@ -1,0 +1,70 @@
+//! Which records access, guards and images are worked out from, so that a change reads only those that it concerns. Pure.
+
+use gossamer_registry::clean_up::is_wide;
+
+use super::repositories::{Repository, is_of_format};
+use super::state::{Kind, Record};
+
+/// What few of many records have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Aspect {
+    Unreadable,
+    Readers,
+    /// A cache, a group or a host name for the images below its name.
+    Prefix,
+    Immutable,
+    /// It is the record of a pattern or a team.
+    Wide,
+}
+
+/// What must be worked out again after some changes of records.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Stale {
+    pub(super) access: bool,
+    pub(super) guards: bool,
+    pub(super) layout: bool,
+    pub(super) immutable: bool,
+}
+
+impl Aspect {
+    pub(super) fn of(name: &str, record: Option<&Record>) -> Vec<Self> {
+        if record == Some(&Record::Unreadable) {
+            return vec![Self::Unreadable];
+        }
+        let Some(repository) = record.and_then(Record::as_repository) else { return Vec::new() };
+        let all = [
+            (Self::Readers, !repository.readers.is_empty()),
+            (Self::Prefix, is_prefix(name, repository)),
+            (Self::Immutable, repository.settings.contains_key("immutable")),
+            (Self::Wide, is_wide(name)),
+        ];
+        all.into_iter().filter_map(|(aspect, has_it)| has_it.then_some(aspect)).collect()
+    }
+}
+
+fn is_prefix(name: &str, repository: &Repository) -> bool {
+    !is_of_format(name)
+        && (repository.upstream.is_some() || repository.settings.keys().any(|key| key != "immutable"))
+}
+
+impl Stale {
+    pub(super) const ALL: Self = Self { access: true, guards: true, layout: true, immutable: true };
+
+    pub(super) fn note(&mut self, kind: Kind, name: &str, old: Option<&Record>, new: Option<&Record>) {
+        self.access |= [old, new].contains(&Some(&Record::Unreadable));
+        match kind {
+            Kind::User | Kind::Team | Kind::Rule => self.access = true,
+            Kind::Guard => self.guards = true,
+            Kind::Repository => {
+                let none = Repository::default();
+                let [old, new] = [old, new].map(|it| it.and_then(Record::as_repository).unwrap_or(&none));
+                // The readers of a cache or a group have all that is below its name.
+                let has_prefix = is_prefix(name, old) || is_prefix(name, new);
+                self.access |= old.readers != new.readers || (has_prefix && !new.readers.is_empty());
+                self.layout |= has_prefix;
+                self.immutable |= old.settings.get("immutable") != new.settings.get("immutable");
+            }
+            Kind::Webhook | Kind::Plugin => {}
+        }
+    }
+}
