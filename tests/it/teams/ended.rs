@@ -1,5 +1,7 @@
 //! The guard of a deleted repository is gone for the next of its name, and still holds for all that it has refused.
 
+use gossamer_test_stores::packages::{npm_publish, npm_tarball};
+
 use super::*;
 
 async fn download(person: &Person<'_>, repository: &str, package: &str) -> u16 {
@@ -30,6 +32,11 @@ async fn a_guard_ends_with_its_repository_and_comes_back_with_any_of_its_content
     admin.run("repo undo npm/undone old@1.0.0");
     assert_eq!(download(&admin, "undone", "old").await, 403);
 
+    admin.run("repo delete-snapshot npm/frozen");
+    admin.run("repo delete npm/undone --yes");
+    admin.run("restore backups --repository npm/frozen");
+    assert_eq!(download(&admin, "frozen", "old").await, 403, "and also comes back with it");
+
     admin.run("restore backups --repository npm/restored --dry-run");
     assert!(!admin.run("block list").contains("npm/restored"));
     admin.run("restore backups --repository npm/restored");
@@ -49,4 +56,35 @@ async fn a_guard_ends_with_its_repository_and_comes_back_with_any_of_its_content
             "{tag}"
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_undo_of_a_clean_up_and_no_restore_serves_what_an_ended_guard_has_refused() {
+    let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    for repository in ["cleaned", "restored"] {
+        assert_eq!(admin.publish(repository, "ui").await, 201);
+    }
+    admin.run("backup backups --config core.toml");
+    for repository in ["cleaned", "restored"] {
+        admin.run(&format!("block add npm ui@1.0.0 --repo npm/{repository} --reason later"));
+    }
+    let newer = npm_publish("ui", "2.0.0", &npm_tarball("ui", "2.0.0", ""));
+    let published =
+        admin.request(Method::PUT, "/artifacts/npm/cleaned/ui").json(&newer).send().await.unwrap();
+    assert_eq!(published.status(), 201);
+    admin.run("repo keep npm/cleaned 1 --yes");
+    admin.run("repo delete npm/cleaned --yes");
+    admin.run("repo delete npm/restored --yes");
+    assert_eq!(admin.publish("cleaned", "other").await, 201);
+    admin.run("repo set npm/cleaned --refuse malware");
+    admin.run("gc --undo");
+    admin.run("repo set npm/cleaned --no-guard");
+    assert_eq!(download(&admin, "cleaned", "ui").await, 403);
+
+    mesh.core().kill();
+    std::fs::remove_dir_all(mesh.path("core/registry")).unwrap();
+    Person::admin(&mesh).run("restore backups --config core.toml");
+    mesh.start_core();
+    assert!(Person::admin(&mesh).run("block list").contains("npm/restored"));
 }

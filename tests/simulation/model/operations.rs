@@ -33,8 +33,17 @@ impl Model {
             Operation::Apply => self.settings = self.exported.clone().unwrap(),
             Operation::Backup => self.backup = Some((self.settings.clone(), self.repositories.clone())),
             Operation::Restore => {
-                let latest = std::mem::take(&mut self.settings);
-                (self.settings, self.repositories) = self.backup.clone().unwrap();
+                let mut latest = std::mem::take(&mut self.settings);
+                let (settings, repositories) = self.backup.clone().unwrap();
+                // What was deleted since comes back under the blocks that have ended with it.
+                for (repo, now) in
+                    self.repositories.iter().filter(|(repo, now)| now.ended > repositories[*repo].ended)
+                {
+                    latest
+                        .blocks
+                        .extend(now.ended_blocks.iter().map(|item| (Scope::Repo(*repo), repo.0, *item)));
+                }
+                (self.settings, self.repositories) = (settings, repositories);
                 self.settings.withdraw_again(&latest);
                 self.served_from.clear();
                 // A backup has only what is live.

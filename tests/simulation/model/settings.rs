@@ -174,7 +174,7 @@ impl Model {
         has_members && is_new && self.at(group).live.is_empty()
     }
 
-    /// Ends the settings of a deleted repository. Its snapshot keeps its blocks, and an undo brings them back.
+    /// Ends the settings of a deleted repository. Its snapshot gets its blocks, and an undo brings them back. They stay for the snapshot of another team.
     pub(super) fn end_settings(&mut self, repo: Repo) {
         let ended = self.settings.reset(repo);
         if ended.is_empty() {
@@ -182,6 +182,10 @@ impl Model {
         }
         let snapshot = repo.beside(Place::Snapshot);
         if self.at(snapshot).snapshot_of == Some(repo.1) {
+            if snapshot.team() != repo.team() {
+                self.settings.blocks.extend(ended.iter().map(|item| (Scope::Repo(repo), repo.0, *item)));
+                return;
+            }
             self.settings.blocks.extend(ended.iter().map(|item| (Scope::Repo(snapshot), repo.0, *item)));
         }
         let now = self.now;

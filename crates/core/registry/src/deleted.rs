@@ -38,26 +38,35 @@ impl Registry {
     /// Restores the tags and manifests of the latest collection that removed any, as far as their content still exists.
     /// The next call undoes the collection before that.
     pub async fn undo_collection(&self) -> Result<UndoReport, Error> {
-        self.undo_latest(self.clean_ups().await?).await
+        self.undo_clean_up(self.latest_clean_up(None).await?).await
     }
 
     /// Like [`Registry::undo_collection`], for one repository with its parts, or for a cache.
     pub async fn undo_in(&self, name: &RepositoryName) -> Result<UndoReport, Error> {
-        let name = name.as_str();
-        let is_cache = self.keep_rules().await?.cache_of(name) == Some(name);
-        let mut all = self.clean_ups().await?;
-        all.retain(|(part, _)| owner_key(part) == name || (is_cache && is_below(part.as_str(), name)));
-        self.undo_latest(all).await
+        self.undo_clean_up(self.latest_clean_up(Some(name)).await?).await
     }
 
-    async fn clean_ups(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error> {
-        self.query(|catalog| catalog.last_collected()).await
-    }
-
-    async fn undo_latest(&self, all: Vec<(RepositoryName, OffsetDateTime)>) -> Result<UndoReport, Error> {
-        let mut report = UndoReport::default();
+    /// Where and when the latest clean-up has deleted, in the whole registry or within one repository or cache.
+    pub async fn latest_clean_up(
+        &self,
+        within: Option<&RepositoryName>,
+    ) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error> {
+        let mut all = self.query(|catalog| catalog.last_collected()).await?;
+        if let Some(name) = within.map(RepositoryName::as_str) {
+            let is_cache = self.keep_rules().await?.cache_of(name) == Some(name);
+            all.retain(|(part, _)| owner_key(part) == name || (is_cache && is_below(part.as_str(), name)));
+        }
         let latest = all.iter().map(|(_, collected)| *collected).max();
-        for (repository, collected) in all.into_iter().filter(|(_, collected)| Some(*collected) == latest) {
+        all.retain(|(_, collected)| Some(*collected) == latest);
+        Ok(all)
+    }
+
+    pub async fn undo_clean_up(
+        &self,
+        places: Vec<(RepositoryName, OffsetDateTime)>,
+    ) -> Result<UndoReport, Error> {
+        let mut report = UndoReport::default();
+        for (repository, collected) in places {
             let stamp = Stamp::of_collector(OffsetDateTime::now_utc());
             let undone = self.undo_selection(repository, Selection::CleanUp(collected), stamp).await?;
             report.restored += undone.restored;

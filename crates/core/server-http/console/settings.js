@@ -178,11 +178,13 @@ function readerField(session, stored) {
   const attributes = { name: "readers", value: stored.resource.readers?.join(", ") };
   const hint =
     "Who may pull besides the team: users, group/NAME, team/NAME, authenticated, or anonymous for everybody.";
+  const inherited = (stored.resource.inherited ?? []).filter(({ readers }) => readers?.length);
   return fieldset(
     "Access",
     mayAddReaders(session, stored)
       ? suggestingSeveral(FIELDS.readers, attributes, readerNames(session), hint)
       : input(FIELDS.readers, attributes, "You can remove readers. Only an owner of the team adds one."),
+    ...inherited.map(({ from, readers = [] }) => h("p", {}, `${readers.join(", ")} can also pull, by the pattern ${from}.`)),
   );
 }
 

@@ -268,6 +268,10 @@ async fn delete_repository(
         .into());
     }
     host.require_no_member(&repository).await?;
+    if !parts(&host.context, &repository).await.map_err(Failure::Sdk)?.contains(repository.content()) {
+        // The settings may be the last part, with which the guard and the login end. So a refusal must come before.
+        host.context.registry.delete_repository(repository.content()).await.map_err(Error::from)?;
+    }
     let settings = host.settings(&repository).await.ok().filter(|settings| settings.revision.is_some());
     // First, or the upstream would be asked for the names that were local.
     host.delete_settings(&repository).await?;

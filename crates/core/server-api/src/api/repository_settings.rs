@@ -25,7 +25,7 @@ requests! {
     #[serde(default)]
     struct RepositoryResource {
         /// Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix. A pattern and `team:NAME` have only
-        /// `readers`, `keep` and the setting `immutable`.
+        /// `keep` and the setting `immutable`, and a pattern also `readers`.
         name: String,
         /// Principals who may pull besides those that teams and rules name, such as `authenticated` or `anonymous`.
         #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -326,6 +326,7 @@ impl<'a> Draft<'a> {
         if self.after.stale.layout {
             if self.after.caches() != self.before.caches() {
                 checks::among_caches(&self.after.caches())?;
+                self.refuse_caches_that_owners_open()?;
             }
             self.check_image_layout()?;
         }

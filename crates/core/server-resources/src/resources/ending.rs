@@ -1,6 +1,7 @@
 //! Ends the settings and the guard of a deleted repository, and keeps them for as long as the deletion can be undone.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use gossamer_events::{SnapshotMark, owner_key};
 use gossamer_guards::{Block, Guard, IMAGE};
@@ -13,14 +14,14 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::draft::{Caller, Draft};
-use super::guards::tightened;
+use super::guards::{BYTES_MAX, tightened};
 use super::repositories::{Repository, is_of_format};
-use super::state::{Record, State};
+use super::state::{Entry, Record, State};
 use super::{Error, Kind, Request, Resources};
 
 /// The kinds of the marks that have an [`Ended`].
-const ENDED_GUARD: &str = "ended-guard";
-const ENDED_SETTINGS: &str = "ended-settings";
+pub(super) const ENDED_GUARD: &str = "ended-guard";
+pub(super) const ENDED_SETTINGS: &str = "ended-settings";
 
 const SNAPSHOT_MARKS: &str = "/gossamer.snapshot";
 
@@ -38,7 +39,8 @@ impl Resources {
     pub async fn end_settings(&self, deleted: &RepositoryName) -> Result<(), Error> {
         let name = owner_key(deleted);
         let state = self.refresh().await?;
-        let has_guard = state.guard(name).is_some();
+        // A cache fetches the same images again, so deleting one of its repositories only empties that.
+        let has_guard = state.guard(name).is_some() && !state.layout.is_in_cache(name);
         if (state.repository(name).is_none() && !has_guard)
             || (is_of_format(name) && self.has_parts(name).await?)
         {
@@ -47,7 +49,9 @@ impl Resources {
         let snapshots = if has_guard { self.snapshots_of(deleted).await? } else { BTreeSet::new() };
         let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
             draft.end_settings(name);
-            draft.end_guard(name, &snapshots);
+            if has_guard {
+                draft.end_guard(name, &snapshots);
+            }
             Ok(())
         };
         self.change(Request::of(&Principal::Core), &edit).await.map(drop)
@@ -59,10 +63,17 @@ impl Resources {
             return Ok(());
         }
         let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
-            if let Some(earlier) = draft.view().state.ended_since(ENDED_GUARD, name, deleted) {
-                draft.add_to_guard(earlier);
-                draft.set_mark(ENDED_GUARD, name, None);
-            }
+            let state = draft.view().state;
+            let Some(earlier) = state.ended_since(ENDED_GUARD, name, deleted) else { return Ok(()) };
+            let Some(guard) = state.guard_with(earlier) else {
+                let name = name.trim_start_matches("artifacts/");
+                return Err(Error::Conflict(format!(
+                    "this was deleted with an earlier {name}, whose guard must come back with it: first remove the waivers \
+                     of the present one, and run `gossamer repo set {name} --no-guard`"
+                )));
+            };
+            draft.set(Kind::Guard, name, Some(Record::Guard(Box::new(guard))));
+            draft.set_mark(ENDED_GUARD, name, None);
             Ok(())
         };
         self.change(Request::of(&Principal::Core), &edit).await.map(drop)
@@ -144,39 +155,41 @@ impl Draft<'_> {
         self.set(Kind::Repository, name, left.into_record());
     }
 
-    /// A blocked image stays blocked under this name, whoever pushes it again.
+    /// A blocked image stays blocked under this name, whoever pushes it again. The whole guard stays if a snapshot, which
+    /// is under the guard of its source, cannot take it over.
     fn end_guard(&mut self, name: &str, snapshots: &BTreeSet<String>) {
-        let Some(mut had) = self.view().state.guard(name).cloned() else { return };
+        let state = self.view().state;
+        let Some(mut had) = state.guard(name).cloned() else { return };
         let is_of_digest = |block: &mut Block| !block.digests.is_empty() || block.names_digest();
         let blocks: Vec<_> = had.blocks.extract_if(.., is_of_digest).collect();
         if had == Guard::empty(name) {
             return;
         }
-        let left = (!blocks.is_empty()).then(|| Guard { blocks, ..Guard::empty(name) });
-        self.set(Kind::Guard, name, left.map(|left| Record::Guard(Box::new(left))));
-        // A snapshot is under the guard of its source, and goes on serving the same content.
+        let shares = state.shares();
+        let mut of_snapshots = Vec::new();
         for snapshot in snapshots {
-            self.add_to_guard(renamed(&had, snapshot));
+            // Another team must neither read nor lift it.
+            let is_of_same_team = Kind::Guard.team(snapshot, &shares) == Kind::Guard.team(name, &shares);
+            match state.guard_with(for_snapshot(&had, snapshot)) {
+                Some(guard) if is_of_same_team => of_snapshots.push(guard),
+                Some(_) | None => return,
+            }
         }
         // What an earlier repository of this name had may still come back too.
-        if let Some(earlier) = self.view().state.ended::<Guard>(ENDED_GUARD, name) {
-            had = both(earlier.had, &had);
+        if let Some(Ended { had: earlier, .. }) = state.ended::<Guard>(ENDED_GUARD, name) {
+            had = together(&earlier, &had).unwrap_or_else(|| tightened(earlier, &had));
         }
         let record = self.ended_now(had);
-        self.set_mark(ENDED_GUARD, name, Some(record));
-    }
+        if record.len() > 2 * BYTES_MAX {
+            return;
+        }
 
-    /// Has the guard of the same name also refuse what this one does.
-    fn add_to_guard(&mut self, added: Guard) {
-        let name = added.name.clone();
-        let state = self.view().state;
-        let guard = match state.guard(&name) {
-            Some(present) => both(added, present),
-            // A guard that cannot be read refuses everything.
-            None if state.entry(Kind::Guard, &name).is_some() => return,
-            None => added,
-        };
-        self.set(Kind::Guard, &name, Some(Record::Guard(Box::new(guard))));
+        for guard in of_snapshots {
+            self.set(Kind::Guard, &guard.name.clone(), Some(Record::Guard(Box::new(guard))));
+        }
+        let left = (!blocks.is_empty()).then(|| Guard { blocks, ..Guard::empty(name) });
+        self.set(Kind::Guard, name, left.map(|left| Record::Guard(Box::new(left))));
+        self.set_mark(ENDED_GUARD, name, Some(record));
     }
 
     fn ended_now(&self, had: impl Serialize) -> String {
@@ -185,6 +198,25 @@ impl Draft<'_> {
 }
 
 impl State {
+    /// One guard that does the work of this one and of the stored one of its name. None if there is no such guard.
+    fn guard_with(&self, added: Guard) -> Option<Guard> {
+        match self.entry(Kind::Guard, &added.name) {
+            Some(_) => together(&added, self.guard(&added.name)?),
+            None => Some(added),
+        }
+    }
+
+    /// Counts a guard that has ended as if it were still in force. The content that it has guarded is in a backup from before.
+    pub(super) fn revive_guard(&mut self, name: &str, revision: u64) {
+        let Some(Ended { had, .. }) = self.ended::<Guard>(ENDED_GUARD, name) else { return };
+        let guard = match self.guard(name) {
+            Some(present) => together(&had, present).unwrap_or_else(|| tightened(had, present)),
+            None => had,
+        };
+        let record = Arc::new(Record::Guard(Box::new(guard)));
+        self.set((Kind::Guard, name.to_owned()), Some(Entry { revision, record }));
+    }
+
     fn ended<T: DeserializeOwned>(&self, kind: &str, name: &str) -> Option<Ended<T>> {
         serde_json::from_str(self.mark(kind, name)?).ok()
     }
@@ -204,22 +236,28 @@ fn outlasting(repository: &Repository) -> Repository {
     left
 }
 
-/// A guard that refuses what either does.
-fn both(one: Guard, other: &Guard) -> Guard {
-    // Blocks need no merging, so the rest of the one guard can stay as it is, with its waivers.
-    if *other == (Guard { blocks: other.blocks.clone(), ..Guard::empty(&other.name) }) {
-        let mut guard = one;
-        guard.blocks.retain(|block| !other.blocks.iter().any(|known| known.is_same(block)));
-        guard.blocks.extend(other.blocks.iter().cloned());
-        return guard;
-    }
-    let ecosystems = &one.ecosystems | &other.ecosystems;
-    Guard { ecosystems, ..tightened(one, other) }
+/// Blocks add up. Other demands do not: of two required keys in one guard, either would be enough.
+fn together(one: &Guard, other: &Guard) -> Option<Guard> {
+    let [of_one, of_other] = [one, other].map(|guard| Guard { blocks: Vec::new(), ..guard.clone() });
+    let none = Guard::empty(&one.name);
+    let mut guard = if of_one == none {
+        of_other
+    } else if of_other == none || of_other == of_one {
+        of_one
+    } else {
+        return None;
+    };
+    let is_new = |block: &&Block| !other.blocks.iter().any(|known| known.is_same(block));
+    guard.blocks = one.blocks.iter().filter(is_new).chain(&other.blocks).cloned().collect();
+    Some(guard)
 }
 
-/// Blocks and waivers of images name their repository.
-fn renamed(guard: &Guard, name: &str) -> Guard {
+/// Blocks and waivers of images name their repository. A waiver of the source lifts no guard that only the snapshot has.
+fn for_snapshot(guard: &Guard, name: &str) -> Guard {
     let mut copy = Guard { name: name.to_owned(), ..guard.clone() };
+    for waiver in &mut copy.waivers {
+        waiver.overrides = Some(false);
+    }
     let of_blocks = copy.blocks.iter_mut().map(|block| (&block.format, &mut block.package));
     let of_waivers = copy.waivers.iter_mut().map(|waiver| (&waiver.format, &mut waiver.package));
     for (format, package) in of_blocks.chain(of_waivers) {

@@ -12,7 +12,7 @@ use super::state::{Kind, Record, State};
 use super::teams::Team;
 
 /// Some eight thousand blocks.
-const BYTES_MAX: usize = 1 << 20;
+pub(super) const BYTES_MAX: usize = 1 << 20;
 
 /// The guards in the catalog of a backup.
 pub struct RecordedGuards {

@@ -1,4 +1,4 @@
-//! Tells which repositories the new readers of a pattern or a team can pull.
+//! Tells which repositories the new readers of a pattern can pull.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use super::{Error, Resources};
 const NAMED_MAX: usize = 200;
 
 impl Resources {
-    /// None unless a pattern or a team gains a reader.
+    /// None unless a pattern gains a reader.
     pub(super) async fn note_on_opened(
         &self,
         wanted: &api::RepositoryResource,
@@ -26,10 +26,7 @@ impl Resources {
         if added.is_empty() || !is_wide(&wanted.name) {
             return Ok(None);
         }
-        let mut opened = BTreeSet::new();
-        for pattern in self.in_force().0.reach(&wanted.name) {
-            opened.append(&mut self.matching(&pattern).await?);
-        }
+        let opened = self.matching(&wanted.name).await?;
         let (scope, readers) = (Scope::of(&wanted.name), added.join(", "));
         if opened.is_empty() {
             return Ok(Some(format!("{scope} has no repository yet, and opens all later ones to {readers}")));

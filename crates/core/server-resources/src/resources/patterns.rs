@@ -58,6 +58,12 @@ impl Draft<'_> {
         if wanted.upstream.is_some() || !wanted.logins.is_empty() || has_others {
             return Err(Error::invalid("a pattern or a team has no setting but readers, keep and immutable"));
         }
+        if !wanted.readers.is_empty() && matches!(Scope::of(name), Scope::Team(_)) {
+            // They would also get whatever names the team is given later.
+            return Err(Error::invalid(
+                "a team has no readers: name a pattern, such as 'shop/**' or 'artifacts/*/shop/**'",
+            ));
+        }
         super::images::check(wanted)?;
         let present = self.view().state.repository(name).cloned().unwrap_or_default();
         if let Some(rule) = &wanted.keep {
@@ -78,14 +84,37 @@ impl Draft<'_> {
 
     /// The readers of a cache of images pull with its login, and are an administrator's choice also within a team.
     fn require_right_to_open_caches(&self, caller: &Caller<'_>, name: &str) -> Result<(), Error> {
-        let state = self.view().state;
-        let patterns = state.reach(name);
-        for cache in state.caches() {
-            if patterns.iter().any(|pattern| Scope::of(pattern).reaches_below(&cache.name)) {
+        for cache in self.view().state.caches() {
+            if Scope::of(name).reaches_below(&cache.name) {
                 caller.require_administrator(&format!(
                     "open the cache {}; name a narrower pattern",
                     cache.name
                 ))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// An owner's pattern must not open a cache that an administrator adds later.
+    pub(super) fn refuse_caches_that_owners_open(&self) -> Result<(), Error> {
+        let (before, after) = (self.before().state, self.view().state);
+        let shares = after.shares();
+        for cache in after.caches() {
+            if before.repository(&cache.name).is_some_and(|earlier| earlier.upstream.is_some()) {
+                continue;
+            }
+            for (pattern, rules) in after.repositories_with(Aspect::Wide) {
+                let is_of_owners = Kind::Repository.team(pattern, &shares).is_some()
+                    && !self.stated_patterns.contains(pattern);
+                if is_of_owners
+                    && Scope::of(pattern).reaches_below(&cache.name)
+                    && let Some(reader) = rules.readers.iter().find(|reader| !cache.readers.contains(reader))
+                {
+                    return Err(Error::Conflict(format!(
+                        "{pattern} would open the cache {} to {reader}: choose another name, or agree with --readers {reader}",
+                        cache.name
+                    )));
+                }
             }
         }
         Ok(())

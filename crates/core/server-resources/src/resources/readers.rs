@@ -1,4 +1,4 @@
-//! Who can be among the readers of a repository, a pattern or a team, and when they cease to be. Pure.
+//! Who can be among the readers of a repository or a pattern, and when they cease to be. Pure.
 
 use gossamer_server_access::access::teams::{AUTHENTICATED, TEAM, WITHOUT_TEAM_ROBOTS};
 

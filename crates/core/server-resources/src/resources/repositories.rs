@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::draft::{Caller, Draft};
+use super::ending::{ENDED_GUARD, ENDED_SETTINGS};
 use super::readers::without_widening;
 use super::secrets::Keyring;
 use super::state::{Kind, Record};
@@ -226,7 +227,13 @@ impl Draft<'_> {
                 };
                 sizes.extend(records.values().map(|record| record.text().len()));
             }
-            if sizes.len() > TEAM_COUNT_MAX || sizes.iter().sum::<usize>() > TEAM_BYTES_MAX {
+            // Those of deleted repositories take room until they can no longer be brought back.
+            let mut bytes: usize = sizes.iter().sum();
+            for kind in [ENDED_GUARD, ENDED_SETTINGS] {
+                let ended = state.marked(kind).into_iter().filter(|name| team_of(name) == team);
+                bytes += ended.filter_map(|name| state.mark(kind, &name)).map(str::len).sum::<usize>();
+            }
+            if sizes.len() > TEAM_COUNT_MAX || bytes > TEAM_BYTES_MAX {
                 return Err(Error::Conflict(format!(
                     "only an administrator can store more settings than {TEAM_BYTES_MAX} bytes, or than those of \
                      {TEAM_COUNT_MAX} repositories, for one team"

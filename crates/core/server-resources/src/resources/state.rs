@@ -358,8 +358,10 @@ impl State {
             managed.former_owners.extend(former.map(|(owner, at)| ((name.to_owned(), owner.clone()), *at)));
         }
         for (name, repository) in self.repositories_with(Aspect::Readers) {
-            for pattern in self.reach(name) {
-                managed.add_readers(&pattern, &repository.readers);
+            if repository.serves_others(name) {
+                managed.add_readers(&format!("{name}/**"), &repository.readers);
+            } else {
+                managed.add_readers(name, &repository.readers);
             }
         }
         for (kind, name) in self.with(Aspect::Unreadable) {
@@ -367,15 +369,6 @@ impl State {
             managed.ended.extend((*kind == Kind::User).then(|| (users::principal(name), DISABLED)));
         }
         managed
-    }
-
-    /// The names and patterns of the repositories for which the record with this name holds.
-    pub(super) fn reach(&self, name: &str) -> Vec<String> {
-        if let Scope::Team(team) = Scope::of(name) {
-            return self.team(team).map(Team::patterns).unwrap_or_default();
-        }
-        let serves_others = self.repository(name).is_some_and(|repository| repository.serves_others(name));
-        vec![if serves_others { format!("{name}/**") } else { name.to_owned() }]
     }
 
     /// Whether a rule lets somebody administer: an account that is not disabled, or anybody whom others sign in.

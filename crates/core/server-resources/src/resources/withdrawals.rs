@@ -23,6 +23,7 @@ use gossamer_server_base::warn;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+use super::ending::ENDED_GUARD;
 use super::guards::tightened;
 use super::state::{Kind, Record, State};
 use super::undone::{self, Lost};
@@ -130,6 +131,17 @@ impl Latest {
             }
         }
         Self { rows: seen.into_values().collect(), ..self }.followed_by(newest, rows.into_values().collect())
+    }
+
+    /// The latest resources, with the guards of the repositories that were deleted after the state `present`.
+    fn state_for(&self, present: &State) -> State {
+        let mut state = state_of(self.rows.clone());
+        for (kind, name, revision, _) in &self.rows {
+            if kind == ENDED_GUARD && *revision > present.version.newest() {
+                state.revive_guard(name, *revision);
+            }
+        }
+        state
     }
 
     /// Notes what a restored catalog with the resources `present` is too old to have.
@@ -243,13 +255,13 @@ impl Withdrawals {
             return Ok(None);
         };
         let newest = record.newest;
-        let latest = state_of(record.rows.clone());
         let until = self.modified(registry).map_err(gossamer_registry::Error::from)?;
         for _ in 0..ATTEMPTS_MAX {
             let mut rows = registry.resources().await?;
             let version = ResourcesVersion::of(&rows);
             let earlier = Narrowing::read(&mut rows);
             let present = State::read(rows);
+            let latest = record.state_for(&present);
             let lost = record.lost.len();
             record.note_lost(&present, &earlier);
             if record.lost.len() > lost
@@ -288,9 +300,11 @@ fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// The resources among these rows.
+/// The resources and the ended guards among these rows.
 fn recorded(rows: &[ResourceRow]) -> Vec<Row> {
-    let rows = rows.iter().filter(|row| KINDS.iter().any(|kind| kind.word() == row.kind)).cloned();
+    let is_recorded =
+        |row: &&ResourceRow| row.kind == ENDED_GUARD || KINDS.iter().any(|kind| kind.word() == row.kind);
+    let rows = rows.iter().filter(is_recorded).cloned();
     rows.map(|ResourceRow { kind, name, revision, record }| (kind, name, revision, record)).collect()
 }
 

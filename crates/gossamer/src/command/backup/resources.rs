@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
-use gossamer_events::owner_key;
+use gossamer_events::{SnapshotMark, owner_key};
 use gossamer_guards::{Guard, Scope, names_repository};
 use gossamer_oci::RepositoryName;
 use gossamer_server::api::RepositoryResource;
@@ -44,13 +44,20 @@ pub(super) async fn restore_guards(
     let recorded = recorded_guards(snapshot)?;
     let mut restored = BTreeSet::new();
     for repository in repositories_of(parts)? {
-        let Some(old) = recorded.of(&repository) else { continue };
-        if exists(api, &repository).await? {
+        let mut earlier = Vec::from_iter(recorded.of(&repository));
+        for source in sources_of(snapshot, &repository)? {
+            if let Some(guard) = recorded.of(&source)
+                && !exists(api, &source).await?
+            {
+                earlier.push(guard);
+            }
+        }
+        if earlier.is_empty() || exists(api, &repository).await? {
             continue;
         }
         if !options.dry_run {
             let saved = guard::change(api, &repository, |present| {
-                add_earlier(present, old);
+                earlier.iter().for_each(|old| add_earlier(present, old));
                 Ok(())
             });
             match saved.await {
@@ -67,6 +74,18 @@ pub(super) async fn restore_guards(
     Ok(restored)
 }
 
+/// The repositories of which this one is a snapshot, and whose guards it was under.
+fn sources_of(snapshot: &Snapshot, repository: &str) -> anyhow::Result<BTreeSet<String>> {
+    let mut sources = BTreeSet::new();
+    let Ok(marks) = format!("{repository}/gossamer.snapshot").parse() else { return Ok(sources) };
+    for entry in snapshot.entries(&marks)? {
+        let stored = snapshot.manifest(&entry.repository, entry.digest)?;
+        let mark = stored.and_then(|stored| SnapshotMark::of(&stored.manifest));
+        sources.extend(mark.into_iter().flat_map(SnapshotMark::sources));
+    }
+    Ok(sources)
+}
+
 /// A restore lets nothing pass again, so waivers stay out. Demands that somebody has set since stay as they are.
 fn add_earlier(present: &mut Guard, old: &Guard) {
     let Guard { mut blocks, waivers, revision, warnings, .. } = present.clone();
@@ -81,7 +100,7 @@ fn add_earlier(present: &mut Guard, old: &Guard) {
     let lifted = old.blocks.iter().filter(|block| !present.blocks.iter().any(|known| known.is_same(block)));
     blocks.extend(lifted.cloned());
     let demands = if has_demands { &*present } else { old };
-    *present = Guard { blocks, waivers, revision, ..demands.clone() };
+    *present = Guard { name: present.name.clone(), blocks, waivers, revision, ..demands.clone() };
 }
 
 fn recorded_guards(snapshot: &Snapshot) -> anyhow::Result<RecordedGuards> {

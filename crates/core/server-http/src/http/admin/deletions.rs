@@ -17,6 +17,7 @@ use gossamer_server_browse::content::{Place, failed, shown_name, turn};
 use gossamer_server_resources::resources::Resources;
 use http::StatusCode;
 use http::request::Parts;
+use time::OffsetDateTime;
 
 use self::settings::DeletedSettings;
 use super::Admin;
@@ -32,6 +33,8 @@ const NAME_BYTES_MAX: usize = 1_024;
 struct Found {
     all: Vec<Named>,
     is_partial: bool,
+    /// What others have deleted before this time was of an earlier team.
+    since: Option<OffsetDateTime>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,7 +52,7 @@ pub(super) async fn list(
     wanted: QueryOf<api::DeletionsQuery>,
 ) -> Result<Json<api::Deletions>, Problem> {
     let api::DeletionsQuery { repository, name, .. } = query(wanted)?;
-    let Found { mut all, is_partial } = find(&admin, &by, &parts, &repository, Purpose::Undo).await?;
+    let Found { mut all, is_partial, .. } = find(&admin, &by, &parts, &repository, Purpose::Undo).await?;
     if let Some(name) = name {
         all = all.iter().filter_map(|named| named.narrowed(&name)).collect();
     }
@@ -65,7 +68,7 @@ pub(super) async fn undo(
 ) -> Result<Json<api::UndoneDeletions>, Problem> {
     let api::NamedDeletions { repository, names, .. } = body(wanted)?;
     let found = find(&admin, &by, &parts, &repository, Purpose::Undo).await?;
-    let settings = DeletedSettings::find(&admin, &parts, &repository, &found.all).await?;
+    let settings = DeletedSettings::find(&admin, &parts, &repository, &found).await?;
     let restores_settings = names == ["*"] && !settings.is_empty();
     let (selected, unknown) = select(&by, found.all, &names).await?;
     let selected = to_undo(selected, &names);
@@ -74,14 +77,6 @@ pub(super) async fn undo(
         && !restores_settings
     {
         return Err(not_found(&repository, name));
-    }
-    let mut deleted = selected.iter().filter_map(|named| named.rows.first()).map(|row| row.at).min();
-    if restores_settings {
-        deleted = settings.earliest;
-    }
-    if let Some((resources, deleted)) = parts.extensions.get::<Arc<Resources>>().zip(deleted) {
-        let restored = resources.restore_guard(&repository, deleted).await;
-        restored.map_err(|error| super::resources::problem(&by, error))?;
     }
     let mut answer = api::UndoneDeletions::default();
     answer
@@ -96,7 +91,10 @@ pub(super) async fn undo(
             continue;
         }
         let undone = match repositories::require_undo(admin.v2(), &parts, &named).await {
-            Ok(()) => repositories::undo(admin.v2(), &parts, &named.stored, references.clone()).await,
+            Ok(()) => {
+                restore_guard(&by, &parts, &repository, named.rows.first().map(|row| row.at)).await?;
+                repositories::undo(admin.v2(), &parts, &named.stored, references.clone()).await
+            }
             Err(refusal) => Err(refusal),
         };
         match undone {
@@ -113,6 +111,7 @@ pub(super) async fn undo(
     }
     // After the content, so that no upstream is asked for a name that is about to come back.
     if restores_settings {
+        restore_guard(&by, &parts, &repository, settings.earliest).await?;
         settings.restore(&admin, &by, &parts, &mut answer).await?;
     } else if settings.can_return() {
         let name = shown_name(&repository);
@@ -121,6 +120,19 @@ pub(super) async fn undo(
         ));
     }
     Ok(Json(answer))
+}
+
+/// Must come before anything that was deleted at this time.
+async fn restore_guard(
+    by: &Principal,
+    parts: &Parts,
+    repository: &str,
+    deleted: Option<OffsetDateTime>,
+) -> Result<(), Problem> {
+    let Some((resources, deleted)) = parts.extensions.get::<Arc<Resources>>().zip(deleted) else {
+        return Ok(());
+    };
+    resources.restore_guard(repository, deleted).await.map_err(|error| super::resources::problem(by, error))
 }
 
 pub(super) async fn drop_for_good(
@@ -191,7 +203,7 @@ async fn find(
         since = None;
     }
     let _turn = turn(by).await?;
-    let mut found = Found { all: Vec::new(), is_partial: false };
+    let mut found = Found { all: Vec::new(), is_partial: false, since };
     for stored in gateway.registry.with_deletions(name).await.map_err(|error| failed(&error))? {
         let place = Place::of(gateway, stored.clone());
         // Settings and deployed jobs need other rights than this one.

@@ -2,12 +2,17 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::{Path, State};
 use axum::{Json, Router};
+use gossamer_events::owner_key;
 use gossamer_node::Chain;
+use gossamer_oci::RepositoryName;
 use gossamer_registry::{CollectionOptions, Error};
+use gossamer_server_access::access::Principal;
 use gossamer_server_api::api::{self, calls};
 use gossamer_server_base::error;
+use gossamer_server_resources::resources::Resources;
 use http::StatusCode;
 
 use super::Admin;
@@ -40,16 +45,34 @@ async fn collect(
 }
 
 /// Restores the tags and manifests that the last collection removed.
-async fn undo(State(admin): State<Arc<Admin>>) -> Result<Json<api::Restored>, Problem> {
-    Ok(Json(admin.gateway.registry.undo_collection().await.map_err(|error| failed(&error))?.into()))
+async fn undo(
+    State(admin): State<Arc<Admin>>,
+    Extension(resources): Extension<Arc<Resources>>,
+) -> Result<Json<api::Restored>, Problem> {
+    undo_latest(&admin, &resources, None).await.map(Json)
 }
 
 async fn undo_in(
     State(admin): State<Arc<Admin>>,
+    Extension(resources): Extension<Arc<Resources>>,
     Path(name): Path<String>,
 ) -> Result<Json<api::Restored>, Problem> {
     let name = name.parse().map_err(super::input::bad)?;
-    Ok(Json(admin.gateway.registry.undo_in(&name).await.map_err(|error| failed(&error))?.into()))
+    undo_latest(&admin, &resources, Some(&name)).await.map(Json)
+}
+
+async fn undo_latest(
+    admin: &Admin,
+    resources: &Resources,
+    within: Option<&RepositoryName>,
+) -> Result<api::Restored, Problem> {
+    let registry = &admin.gateway.registry;
+    let places = registry.latest_clean_up(within).await.map_err(|error| failed(&error))?;
+    for (part, collected) in &places {
+        let restored = resources.restore_guard(owner_key(part), *collected).await;
+        restored.map_err(|error| super::resources::problem(&Principal::Core, error))?;
+    }
+    Ok(registry.undo_clean_up(places).await.map_err(|error| failed(&error))?.into())
 }
 
 /// The registry failed. The reason is logged here.

@@ -22,7 +22,6 @@ fn an_owner_sets_readers_and_a_guard_for_exactly_the_patterns_within_the_team() 
     for (name, is_within) in [
         ("platform/base/**", true),
         ("platform/*", true),
-        ("team:platform", true),
         ("artifacts/*/platform/**", true),
         ("artifacts/npm/platform-*", true),
         ("artifacts/**/platform/**", false),
@@ -30,7 +29,6 @@ fn an_owner_sets_readers_and_a_guard_for_exactly_the_patterns_within_the_team() 
         ("platform*/**", false),
         ("*/base/**", false),
         ("shop/**", false),
-        ("team:shop", false),
         ("**", false),
     ] {
         let mut world = with_teams();
@@ -51,11 +49,20 @@ fn only_an_administrator_opens_a_cache_by_a_pattern() {
         .put(Kind::Repository, "platform/hub", json!({ "upstream": { "url": "https://a.example.org" } }))
         .unwrap();
     let public = json!({ "readers": ["anonymous"] });
-    for name in ["platform/**", "platform/hub/*", "team:platform"] {
+    for name in ["platform/**", "platform/hub/*"] {
         let refusal = world.put_as(Some("platform"), Kind::Repository, name, public.clone()).unwrap_err();
         assert!(refusal.contains("open the cache platform/hub"), "{refusal}");
     }
     world.put_as(Some("platform"), Kind::Repository, "platform/base/**", public.clone()).unwrap();
+    assert!(
+        world.put(Kind::Repository, "team:platform", public.clone()).unwrap_err().contains("name a pattern")
+    );
+
+    let mut later = json!({ "upstream": { "url": "https://b.example.org" } });
+    let refusal = world.put(Kind::Repository, "platform/base/hub", later.clone()).unwrap_err();
+    assert!(refusal.contains("would open the cache platform/base/hub to anonymous"), "{refusal}");
+    later["readers"] = json!(["anonymous"]);
+    world.put(Kind::Repository, "platform/base/hub", later).unwrap();
     world.put(Kind::Repository, "platform/**", public).unwrap();
 }
 

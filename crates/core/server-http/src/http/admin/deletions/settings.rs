@@ -8,12 +8,11 @@ use gossamer_registry::deleted::{Deleted, DeletedBy};
 use gossamer_registry::{Error, Page, Registry};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
-use gossamer_server_browse::content::deleted::Named;
 use gossamer_server_browse::content::{Place, failed, shown_name};
 use gossamer_server_resources::resources::Resources;
 use http::request::Parts;
 
-use super::reason;
+use super::{Found, reason};
 use crate::http::admin::Admin;
 use crate::http::admin::formats::Formats;
 use crate::http::admin::input::bad;
@@ -40,7 +39,7 @@ impl DeletedSettings {
         admin: &Admin,
         parts: &Parts,
         repository: &str,
-        content: &[Named],
+        found: &Found,
     ) -> Result<Self, Problem> {
         let gateway = &admin.gateway;
         let mut of_format = BTreeMap::new();
@@ -54,6 +53,7 @@ impl DeletedSettings {
             let (mut rows, _) =
                 gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
             rows.retain(|row| row.by == DeletedBy::User && !row.is_lost);
+            rows.retain(|row| found.since.is_none_or(|since| row.at >= since));
             rows.sort_by_key(|row| row.at);
             if has_tags(&gateway.registry, &stored).await? {
                 rows = without_single_deletions(&rows);
@@ -70,7 +70,7 @@ impl DeletedSettings {
                 }
             }
         }
-        let rows = content.iter().flat_map(|named| &named.rows).chain(of_format.values());
+        let rows = found.all.iter().flat_map(|named| &named.rows).chain(of_format.values());
         let earliest = rows.map(|row| row.at).min();
         let mut of_catalog = None;
         if let Some((resources, earliest)) = parts.extensions.get::<Arc<Resources>>().zip(earliest) {
