@@ -133,8 +133,9 @@ fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
         ),
         ("TeamResource", "bindings members name quota_bytes repositories revision source"),
         ("RuleResource", "actions name principals repositories revision source"),
-        // A file that is older than a `logins` undoes a change, about which `apply` asks.
-        ("RepositoryResource", "keep logins name readers revision settings source upstream"),
+        // A file that is older than a `logins` undoes a change, about which `apply` asks. No file has a `guard`
+        // there, and `inherited` is only read.
+        ("RepositoryResource", "guard inherited keep logins name readers revision settings source upstream"),
         (
             "WebhookResource",
             // `seal_url` has the rule for `secret_url`.

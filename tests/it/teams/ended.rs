@@ -44,7 +44,7 @@ async fn a_guard_ends_with_its_repository_and_comes_back_with_any_of_its_content
 
     assert_eq!(admin.push("shop/web", "1", "bad").await, 201);
     admin.run("block add image shop/web:1 --repo shop/web --reason digest");
-    admin.run("block add image shop/web:2* --repo shop/web --reason name");
+    admin.run("block add image shop/*:2 --repo shop/web --reason name");
     admin.run("repo keep shop/web 5 --yes");
     assert_eq!(admin.status(Method::DELETE, "/api/v1/repositories/shop/web").await, 202);
     assert_eq!(admin.json("repo keep shop/web")["keep"], json!({}));

@@ -9,12 +9,13 @@ async fn repo_show_says_what_a_cache_of_images_covers() {
     admin.run(&format!("repo set hub --upstream {} --readers anonymous", mesh.base()));
     let row = |shown: &str, key: &str| {
         let mut rows = shown.lines().filter_map(|line| line.split_once(' '));
-        rows.find(|(first, _)| *first == key).map(|(_, value)| value.trim().to_owned())
+        rows.find(|(first, _)| *first == key)
+            .map(|(_, value)| value.split_whitespace().collect::<Vec<_>>().join(" "))
     };
-    assert_eq!(row(&admin.run("repo show hub"), "covers").as_deref(), Some("hub/**"));
+    assert_eq!(row(&admin.run("repo show hub"), "covers").as_deref(), Some("hub/** hub"));
     let below = admin.run("repo show hub/library/alpine");
     assert_eq!(
         [row(&below, "cache"), row(&below, "cache_readers")],
-        ["hub", "anonymous"].map(|it| Some(it.into()))
+        ["hub hub", "anonymous hub"].map(|it| Some(it.into()))
     );
 }

@@ -47,8 +47,8 @@ async fn an_owner_shares_and_guards_the_base_images_of_today_and_tomorrow() {
         assert_eq!(robot.pull(name).await, status, "{name}");
     }
     assert_eq!(robot.push("platform/base/jdk", "v2", "").await, 403);
-    pia.is_refused("repo set shop/** --readers authenticated", "nor an owner");
-    pia.is_refused("repo set */base/** --readers authenticated", "more than one team's");
+    pia.is_refused("repo set shop/** --readers authenticated", "name your team, or a pattern within it");
+    pia.is_refused("repo set */base/** --readers authenticated", "name your team, or a pattern within it");
     pia.is_refused("repo set platform/** --minimum-age 3d", "a pattern can have only");
 
     pia.run("repo keep team:platform 5 --yes");

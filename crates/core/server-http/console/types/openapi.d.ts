@@ -3790,6 +3790,17 @@ export interface components {
             /** @default [] */
             stuck: components["schemas"]["StuckEvent"][];
         };
+        /** @description Readers and immutable tags add to a repository's own. Only the one clean-up that applies is listed. */
+        InheritedRules: {
+            /**
+             * @description A pattern, or `team:NAME`.
+             * @default
+             */
+            from: string;
+            immutable?: string[];
+            keep?: components["schemas"]["KeepRule"] | null;
+            readers?: string[];
+        };
         Instance: {
             /**
              * Format: uint64
@@ -4427,6 +4438,10 @@ export interface components {
         };
         /** @description A repository that has no settings reads as its name alone. */
         RepositoryResource: {
+            /** @description Only for a `PUT`: the guard of the same name, or `NAME/**` for a cache or a group of images. Both change, or neither. */
+            guard?: components["schemas"]["GuardResource"] | null;
+            /** @description Only read: what the repository gets from patterns and from its team. */
+            inherited?: components["schemas"]["InheritedRules"][];
             keep?: components["schemas"]["KeepRule"] | null;
             /**
              * @description The same for other servers that the upstream leads to, by a redirect, a link or an option. Each `url` has only
@@ -4434,7 +4449,8 @@ export interface components {
              */
             logins?: components["schemas"]["UpstreamSettings"][];
             /**
-             * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
+             * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix. A pattern and `team:NAME` have only
+             *     `keep` and the setting `immutable`, and a pattern also `readers`.
              * @default
              */
             name: string;
@@ -5767,6 +5783,7 @@ export type GuardWarnings = components['schemas']['GuardWarnings'];
 export type HeldBack = components['schemas']['HeldBack'];
 export type HeldLane = components['schemas']['HeldLane'];
 export type Inbox = components['schemas']['Inbox'];
+export type InheritedRules = components['schemas']['InheritedRules'];
 export type Instance = components['schemas']['Instance'];
 export type KeepRule = components['schemas']['KeepRule'];
 export type Lanes = components['schemas']['Lanes'];
@@ -6358,6 +6375,113 @@ export interface operations {
                             };
                         }[];
                         repositories?: {
+                            /** @description Only for a `PUT`: the guard of the same name, or `NAME/**` for a cache or a group of images. Both change, or neither. */
+                            guard?: {
+                                /** @description Whether advisories also apply to what was published or imported here. */
+                                also_published?: boolean;
+                                blocks?: {
+                                    /**
+                                     * @description For one image, its digest and those of its platforms. The core adds them as soon as it has the image. They are
+                                     *     refused in all repositories of the guard.
+                                     */
+                                    digests?: string[];
+                                    /** @description Such as `npm`, or `image`. */
+                                    format: string;
+                                    /** @description A `*` in it matches any text, as in `@evil/*`. */
+                                    package: string;
+                                    /** @description Clients show it. */
+                                    reason: string;
+                                    /** @description Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all. For images a tag, a digest or `*`. */
+                                    versions: string;
+                                }[];
+                                /**
+                                 * @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. With `none`, wider guards apply no
+                                 *     advisories here.
+                                 */
+                                ecosystems?: string[];
+                                /** @description Whether indexes leave out the upstream's versions that any guard refuses. */
+                                hide_refused?: boolean;
+                                /**
+                                 * @description A repository such as `artifacts/npm/shop`, a pattern such as `prod/**` or `**`, or `team:NAME`.
+                                 * @default
+                                 */
+                                name?: string;
+                                /** @description Whether `refuse` and `report` spare a vulnerability for which no fix is known. Malware is never spared. */
+                                only_fixed?: boolean;
+                                /** @description Whether `refuse` and `report` leave images out, which otherwise need a scanner. */
+                                only_packages?: boolean;
+                                /** @description Each includes the higher ones, and `low` also `unrated`, which includes no other. */
+                                refuse?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
+                                /** @description Like `refuse`, but downloads pass and are only reported. */
+                                report?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
+                                /** @description Whether an image that lacks the signature passes, and is only reported. */
+                                report_unsigned?: boolean;
+                                /** @description As for a user. */
+                                revision?: string | null;
+                                /** @description Public keys in PEM, whose scans count. By default those of the guard `**`. */
+                                scanners?: string[];
+                                /** @description Public keys in PEM. One of them must have signed an image. */
+                                signers?: string[];
+                                waivers?: {
+                                    /** @description Its id, or an alias. */
+                                    advisory: string;
+                                    /** @description Such as `npm`, or `image`. */
+                                    format: string;
+                                    /**
+                                     * @description Whether it also holds against the other guards of the same repositories. Only an administrator's can, and does
+                                     *     by default.
+                                     */
+                                    overrides?: boolean | null;
+                                    /** @description For images, their repository. A `*` in it matches any text. */
+                                    package: string;
+                                    reason: string;
+                                    /** @description In RFC 3339. */
+                                    until: string;
+                                    /** @description As a refusal spells it. For an image, its digest with at least 12 digits. By default all. */
+                                    version?: string | null;
+                                }[];
+                                /** @description Only read: where it does less than it seems to, or lacks advisories. */
+                                warnings?: string[];
+                            } | null;
+                            /** @description Only read: what the repository gets from patterns and from its team. */
+                            inherited?: {
+                                /**
+                                 * @description A pattern, or `team:NAME`.
+                                 * @default
+                                 */
+                                from?: string;
+                                immutable?: string[];
+                                /** @description What a repository keeps. A version is deleted only if no key keeps it. Without keys, everything stays. */
+                                keep?: {
+                                    /** @description Only what was stored longer ago is deleted, such as `30d`. */
+                                    older_than?: string | null;
+                                    /**
+                                     * @description Which versions are deleted. Without it, a rule with a time is for both, and any other for own ones. A new rule with
+                                     *     a time for a team or a pattern must say it.
+                                     */
+                                    only?: ("both" | "own" | "fetched") | null;
+                                    /**
+                                     * Format: uint32
+                                     * @description Another number for pre-releases. Without `versions`, all releases stay.
+                                     */
+                                    pre_releases?: number | null;
+                                    /**
+                                     * @description Patterns such as `v*` for tags, versions, packages, `PACKAGE@VERSION` or files, and ranges such as `>=1.0.0 <2.0.0`.
+                                     *     These stay, and are not counted.
+                                     */
+                                    protect?: string[];
+                                    /** @description An image is deleted once it has been without a tag and unused for this long, such as `7d`. */
+                                    untagged_for?: string | null;
+                                    /** @description Only what was neither stored nor used for this long is deleted, such as `90d`. */
+                                    unused_for?: string | null;
+                                    /**
+                                     * Format: uint32
+                                     * @description This many releases of each package stay, and as many pre-releases.
+                                     */
+                                    versions?: number | null;
+                                } | null;
+                                readers?: string[];
+                            }[];
                             /** @description What a repository keeps. A version is deleted only if no key keeps it. Without keys, everything stays. */
                             keep?: {
                                 /** @description Only what was stored longer ago is deleted, such as `30d`. */
@@ -6410,7 +6534,8 @@ export interface operations {
                                 username?: string | null;
                             }[];
                             /**
-                             * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
+                             * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix. A pattern and `team:NAME` have only
+                             *     `keep` and the setting `immutable`, and a pattern also `readers`.
                              * @default
                              */
                             name?: string;
@@ -9499,6 +9624,113 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
+                    /** @description Only for a `PUT`: the guard of the same name, or `NAME/**` for a cache or a group of images. Both change, or neither. */
+                    guard?: {
+                        /** @description Whether advisories also apply to what was published or imported here. */
+                        also_published?: boolean;
+                        blocks?: {
+                            /**
+                             * @description For one image, its digest and those of its platforms. The core adds them as soon as it has the image. They are
+                             *     refused in all repositories of the guard.
+                             */
+                            digests?: string[];
+                            /** @description Such as `npm`, or `image`. */
+                            format: string;
+                            /** @description A `*` in it matches any text, as in `@evil/*`. */
+                            package: string;
+                            /** @description Clients show it. */
+                            reason: string;
+                            /** @description Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all. For images a tag, a digest or `*`. */
+                            versions: string;
+                        }[];
+                        /**
+                         * @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. With `none`, wider guards apply no
+                         *     advisories here.
+                         */
+                        ecosystems?: string[];
+                        /** @description Whether indexes leave out the upstream's versions that any guard refuses. */
+                        hide_refused?: boolean;
+                        /**
+                         * @description A repository such as `artifacts/npm/shop`, a pattern such as `prod/**` or `**`, or `team:NAME`.
+                         * @default
+                         */
+                        name?: string;
+                        /** @description Whether `refuse` and `report` spare a vulnerability for which no fix is known. Malware is never spared. */
+                        only_fixed?: boolean;
+                        /** @description Whether `refuse` and `report` leave images out, which otherwise need a scanner. */
+                        only_packages?: boolean;
+                        /** @description Each includes the higher ones, and `low` also `unrated`, which includes no other. */
+                        refuse?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
+                        /** @description Like `refuse`, but downloads pass and are only reported. */
+                        report?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
+                        /** @description Whether an image that lacks the signature passes, and is only reported. */
+                        report_unsigned?: boolean;
+                        /** @description As for a user. */
+                        revision?: string | null;
+                        /** @description Public keys in PEM, whose scans count. By default those of the guard `**`. */
+                        scanners?: string[];
+                        /** @description Public keys in PEM. One of them must have signed an image. */
+                        signers?: string[];
+                        waivers?: {
+                            /** @description Its id, or an alias. */
+                            advisory: string;
+                            /** @description Such as `npm`, or `image`. */
+                            format: string;
+                            /**
+                             * @description Whether it also holds against the other guards of the same repositories. Only an administrator's can, and does
+                             *     by default.
+                             */
+                            overrides?: boolean | null;
+                            /** @description For images, their repository. A `*` in it matches any text. */
+                            package: string;
+                            reason: string;
+                            /** @description In RFC 3339. */
+                            until: string;
+                            /** @description As a refusal spells it. For an image, its digest with at least 12 digits. By default all. */
+                            version?: string | null;
+                        }[];
+                        /** @description Only read: where it does less than it seems to, or lacks advisories. */
+                        warnings?: string[];
+                    } | null;
+                    /** @description Only read: what the repository gets from patterns and from its team. */
+                    inherited?: {
+                        /**
+                         * @description A pattern, or `team:NAME`.
+                         * @default
+                         */
+                        from?: string;
+                        immutable?: string[];
+                        /** @description What a repository keeps. A version is deleted only if no key keeps it. Without keys, everything stays. */
+                        keep?: {
+                            /** @description Only what was stored longer ago is deleted, such as `30d`. */
+                            older_than?: string | null;
+                            /**
+                             * @description Which versions are deleted. Without it, a rule with a time is for both, and any other for own ones. A new rule with
+                             *     a time for a team or a pattern must say it.
+                             */
+                            only?: ("both" | "own" | "fetched") | null;
+                            /**
+                             * Format: uint32
+                             * @description Another number for pre-releases. Without `versions`, all releases stay.
+                             */
+                            pre_releases?: number | null;
+                            /**
+                             * @description Patterns such as `v*` for tags, versions, packages, `PACKAGE@VERSION` or files, and ranges such as `>=1.0.0 <2.0.0`.
+                             *     These stay, and are not counted.
+                             */
+                            protect?: string[];
+                            /** @description An image is deleted once it has been without a tag and unused for this long, such as `7d`. */
+                            untagged_for?: string | null;
+                            /** @description Only what was neither stored nor used for this long is deleted, such as `90d`. */
+                            unused_for?: string | null;
+                            /**
+                             * Format: uint32
+                             * @description This many releases of each package stay, and as many pre-releases.
+                             */
+                            versions?: number | null;
+                        } | null;
+                        readers?: string[];
+                    }[];
                     /** @description What a repository keeps. A version is deleted only if no key keeps it. Without keys, everything stays. */
                     keep?: {
                         /** @description Only what was stored longer ago is deleted, such as `30d`. */
@@ -9551,7 +9783,8 @@ export interface operations {
                         username?: string | null;
                     }[];
                     /**
-                     * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
+                     * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix. A pattern and `team:NAME` have only
+                     *     `keep` and the setting `immutable`, and a pattern also `readers`.
                      * @default
                      */
                     name?: string;

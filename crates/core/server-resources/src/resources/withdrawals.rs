@@ -188,7 +188,10 @@ impl Withdrawals {
         let Some(content) = if_present(fs::read(&file))? else { return Ok(None) };
         let copy: Latest = serde_json::from_slice(&content).map_err(damaged)?;
         let journal = if_present(fs::read(self.journal(registry)))?;
-        Ok(Some(copy.with_journal(&journal.unwrap_or_default())))
+        Ok(Some(match journal {
+            Some(journal) => copy.with_journal(&journal),
+            None => copy,
+        }))
     }
 
     /// When the record was last changed.

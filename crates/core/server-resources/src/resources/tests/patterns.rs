@@ -14,7 +14,7 @@ fn with_teams() -> World {
 }
 
 fn blocking() -> Value {
-    json!({ "blocks": [{ "format": "image", "package": "platform/base/jdk", "versions": "8*", "reason": "old" }] })
+    json!({ "blocks": [{ "format": "image", "package": "platform/base/jdk", "versions": "8", "reason": "old" }] })
 }
 
 #[test]
