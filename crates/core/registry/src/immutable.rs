@@ -6,13 +6,15 @@ use gossamer_guards::Scope;
 use gossamer_oci::attachments::named_after;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_wildcard::Syntax;
+use rpds::RedBlackTreeMapSync;
 
 use crate::quota::teams::TeamShares;
 
 /// The patterns of tags, by the name of a repository, a pattern of repositories, or `team:NAME`.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct ImmutableRules {
-    of_repositories: BTreeMap<String, Vec<String>>,
+    /// There can be very many, so copies share them.
+    of_repositories: RedBlackTreeMapSync<String, Vec<String>>,
     wide: BTreeMap<String, Vec<String>>,
 }
 
@@ -21,10 +23,15 @@ pub struct ImmutableRules {
 pub struct ImmutableTags(Vec<(String, String)>);
 
 impl ImmutableRules {
-    pub fn new(rules: impl IntoIterator<Item = (String, Vec<String>)>) -> Self {
-        let (of_repositories, wide) =
-            rules.into_iter().partition(|(name, _)| matches!(Scope::of(name), Scope::Repository(_)));
-        Self { of_repositories, wide }
+    /// Replaces the patterns of one repository, pattern or team.
+    pub fn set(&mut self, name: &str, patterns: Vec<String>) {
+        self.of_repositories.remove_mut(name);
+        self.wide.remove(name);
+        match Scope::of(name) {
+            _ if patterns.is_empty() => {}
+            Scope::Repository(_) => self.of_repositories.insert_mut(name.to_owned(), patterns),
+            Scope::Pattern(_) | Scope::Team(_) => drop(self.wide.insert(name.to_owned(), patterns)),
+        }
     }
 
     pub fn is_empty(&self) -> bool {

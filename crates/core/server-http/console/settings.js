@@ -184,7 +184,9 @@ function readerField(session, stored) {
     mayAddReaders(session, stored)
       ? suggestingSeveral(FIELDS.readers, attributes, readerNames(session), hint)
       : input(FIELDS.readers, attributes, "You can remove readers. Only an owner of the team adds one."),
-    ...inherited.map(({ from, readers = [] }) => h("p", {}, `${readers.join(", ")} can also pull, by the pattern ${from}.`)),
+    ...inherited.map(({ from, readers = [] }) =>
+      h("p", {}, `${readers.join(", ")} can also pull, by the pattern ${from}.`),
+    ),
   );
 }
 

@@ -12,7 +12,6 @@ pub(super) enum Aspect {
     Readers,
     /// A cache, a group or a host name for the images below its name.
     Prefix,
-    Immutable,
     /// It is the record of a pattern or a team.
     Wide,
 }
@@ -23,7 +22,6 @@ pub(super) struct Stale {
     pub(super) access: bool,
     pub(super) guards: bool,
     pub(super) layout: bool,
-    pub(super) immutable: bool,
 }
 
 impl Aspect {
@@ -35,7 +33,6 @@ impl Aspect {
         let all = [
             (Self::Readers, !repository.readers.is_empty()),
             (Self::Prefix, is_prefix(name, repository)),
-            (Self::Immutable, repository.settings.contains_key("immutable")),
             (Self::Wide, is_wide(name)),
         ];
         all.into_iter().filter_map(|(aspect, has_it)| has_it.then_some(aspect)).collect()
@@ -48,7 +45,7 @@ fn is_prefix(name: &str, repository: &Repository) -> bool {
 }
 
 impl Stale {
-    pub(super) const ALL: Self = Self { access: true, guards: true, layout: true, immutable: true };
+    pub(super) const ALL: Self = Self { access: true, guards: true, layout: true };
 
     pub(super) fn note(&mut self, kind: Kind, name: &str, old: Option<&Record>, new: Option<&Record>) {
         self.access |= [old, new].contains(&Some(&Record::Unreadable));
@@ -62,7 +59,6 @@ impl Stale {
                 let has_prefix = is_prefix(name, old) || is_prefix(name, new);
                 self.access |= old.readers != new.readers || (has_prefix && !new.readers.is_empty());
                 self.layout |= has_prefix;
-                self.immutable |= old.settings.get("immutable") != new.settings.get("immutable");
             }
             Kind::Webhook | Kind::Plugin => {}
         }

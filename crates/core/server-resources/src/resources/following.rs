@@ -135,7 +135,7 @@ fn adopt(access: &Access, registry: &Registry, present: &State, found: Found) ->
         Found::All(rows) => State::read(rows),
     };
     state.defined = Arc::clone(&present.defined);
-    let Stale { access: has_new_access, guards, layout, immutable } = std::mem::take(&mut state.stale);
+    let Stale { access: has_new_access, guards, layout } = std::mem::take(&mut state.stale);
     if has_new_access {
         access.adopt(Arc::new(state.managed()))?;
         registry.share_among(state.shares());
@@ -147,9 +147,6 @@ fn adopt(access: &Access, registry: &Registry, present: &State, found: Found) ->
     }
     if layout {
         state.layout = Arc::new(state.image_layout());
-    }
-    if immutable {
-        state.immutable = Arc::new(state.immutable_rules());
     }
     Ok(state)
 }

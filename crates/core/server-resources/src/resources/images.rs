@@ -1,7 +1,6 @@
 //! Groups, hosts and immutable tags of images: what is in force, and who may change which.
 
 use gossamer_guards::{Reach, Scope};
-use gossamer_registry::immutable::ImmutableRules;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::api;
 use gossamer_settings::images::{ImageSettings, Layout, NOTES};
@@ -27,13 +26,6 @@ impl State {
             layout.add(name, &repository.of_images());
         }
         layout
-    }
-
-    pub(super) fn immutable_rules(&self) -> ImmutableRules {
-        let having = self.repositories_with(Aspect::Immutable);
-        ImmutableRules::new(
-            having.map(|(name, repository)| (name.to_owned(), repository.of_images().immutable)),
-        )
     }
 }
 

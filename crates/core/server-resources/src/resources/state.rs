@@ -150,6 +150,13 @@ fn spans_formats(pattern: &str) -> bool {
     format.is_some_and(|format| format.contains("**"))
 }
 
+fn immutable_tags(record: Option<&Record>) -> Vec<String> {
+    record
+        .and_then(Record::as_repository)
+        .map(|repository| repository.of_images().immutable)
+        .unwrap_or_default()
+}
+
 // === impl Record ===
 
 impl Record {
@@ -237,6 +244,9 @@ impl State {
         }
         for aspect in Aspect::of(name, new) {
             self.by_aspect.insert_mut((aspect, key.clone()));
+        }
+        if immutable_tags(old.as_deref()) != immutable_tags(new) {
+            Arc::make_mut(&mut self.immutable).set(name, immutable_tags(new));
         }
         let count = self.counts.entry(*kind).or_default();
         *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());

@@ -104,13 +104,12 @@ fn a_pattern_loses_its_readers_with_its_team_unless_the_same_file_states_them() 
 }
 
 /// All that a core works out from the records, in the order of the fields of [`Stale`].
-fn worked_out(state: &State) -> [String; 4] {
+fn worked_out(state: &State) -> [String; 3] {
     let managed = state.managed();
     [
         format!("{:?} {:?} {:?}", managed.rules, managed.readers, managed.unreadable),
         format!("{:?}", state.guard_set()),
         format!("{:?}", state.image_layout()),
-        format!("{:?}", state.immutable_rules()),
     ]
 }
 
@@ -152,10 +151,10 @@ fn updates_lead_to_the_state_of_a_whole_reading_and_mark_all_that_differs_as_sta
         let after = worked_out(&state);
         let whole = State::read(rows.clone());
         assert_eq!(after, worked_out(&whole));
+        assert_eq!(state.immutable, whole.immutable);
         assert_eq!(state.count(Kind::Repository), whole.of_kind(Kind::Repository).count());
-        let Stale { access, guards, layout, immutable } = state.stale;
-        for (is_stale, (before, after)) in
-            [access, guards, layout, immutable].into_iter().zip(before.iter().zip(&after))
+        let Stale { access, guards, layout } = state.stale;
+        for (is_stale, (before, after)) in [access, guards, layout].into_iter().zip(before.iter().zip(&after))
         {
             assert!(is_stale || before == after, "{before} became {after}");
         }
