@@ -29,11 +29,15 @@ async fn a_guard_ends_with_its_repository_and_comes_back_with_any_of_its_content
     admin.run("package delete npm/undone new@1.0.0");
     admin.run("repo undo npm/undone new@1.0.0");
     assert_eq!(download(&admin, "undone", "new").await, 200, "that was deleted in the later repository");
-    admin.run("repo undo npm/undone old@1.0.0");
+    assert!(
+        admin.warnings("repo undo npm/undone old@1.0.0").contains("guard of the deleted npm/undone is back")
+    );
     assert_eq!(download(&admin, "undone", "old").await, 403);
 
     admin.run("repo delete-snapshot npm/frozen");
+    admin.is_refused("repo undo npm/frozen *", "was a snapshot of npm/undone");
     admin.run("repo delete npm/undone --yes");
+    admin.is_refused("repo undo npm/frozen *", "was a snapshot of npm/undone");
     admin.run("restore backups --repository npm/frozen");
     assert_eq!(download(&admin, "frozen", "old").await, 403, "and also comes back with it");
 
@@ -46,6 +50,9 @@ async fn a_guard_ends_with_its_repository_and_comes_back_with_any_of_its_content
     admin.run("block add image shop/web:1 --repo shop/web --reason digest");
     admin.run("block add image shop/*:2 --repo shop/web --reason name");
     admin.run("repo keep shop/web 5 --yes");
+    admin.run("repo snapshot shop/web shop/then");
+    admin.run("repo delete-snapshot shop/then");
+    admin.is_refused("repo undo shop/then 1", "was a snapshot of shop/web");
     assert_eq!(admin.status(Method::DELETE, "/api/v1/repositories/shop/web").await, 202);
     assert_eq!(admin.json("repo keep shop/web")["keep"], json!({}));
     for (tag, note, status) in [("3", "bad", 403), ("2", "good", 200)] {

@@ -124,6 +124,8 @@ async fn a_refusal_names_a_fix_that_passes_and_is_in_the_activity_and_the_metric
     admin.is_refused("apply -f registry.toml", "source osv");
     admin.run("apply -f registry.toml --yes");
     assert!(admin.run("advisories list").contains("every 15m"));
+    // No activity and no metric has what is only explained.
+    admin.run("explain GET /artifacts/npm/public/pad/-/pad-1.1.0.tgz");
     // One is stored, and one is not.
     for version in ["1.0.0", "1.1.0"].repeat(3) {
         let (status, reason) = get(&ann, &format!("/artifacts/npm/public/pad/-/pad-{version}.tgz")).await;

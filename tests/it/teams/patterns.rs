@@ -8,7 +8,7 @@ impl Person<'_> {
     }
 
     #[track_caller]
-    fn warnings(&self, command: &str) -> String {
+    pub(super) fn warnings(&self, command: &str) -> String {
         let output = self.output(command);
         assert!(output.status.success(), "{command}: {output:?}");
         String::from_utf8(output.stderr).unwrap()
@@ -69,6 +69,16 @@ async fn an_owner_shares_and_guards_the_base_images_of_today_and_tomorrow() {
     pia.run("block remove image platform/base/jdk:v1 --repo platform/base/**");
     pia.run("repo set platform/base/** --remove --readers authenticated");
     assert_eq!([robot.pull("platform/base/debian").await, robot.pull("platform/base/jdk").await], [403, 200]);
+
+    pia.run("repo set platform/all --include platform/base");
+    for name in ["platform/all/jdk", "platform/all/**"] {
+        pia.is_refused(&format!("repo keep {name} 2 --yes"), "give its members a clean-up");
+    }
+    pia.is_refused("repo delete platform/all --yes", "--remove --include");
+    admin.run("repo set artifacts/*/platform-* --readers team/shop");
+    assert!(
+        admin.warnings("team set platform --disown */platform-*").contains("loses its readers: team/shop")
+    );
 
     // In the catalog of an earlier release, only an administrator can have set such a guard.
     admin.run("block add image platform/private:v1 --repo platform/** --reason old");

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::repository::{Artifact, Deletion};
 use super::rights::Right;
 use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
-use crate::names::{Build, Item, Kind, Package, Repo, Scope, Who};
+use crate::names::{Build, Item, Kind, Package, Place, Repo, Scope, Who};
 use crate::step::Deleting;
 
 /// What an undo of one name would bring back.
@@ -123,6 +123,10 @@ impl Model {
 
     pub(super) fn judge_undo(&self, who: Who, repo: Repo, item: Item) -> Judgement {
         self.need(who, &[Right::Delete], repo)?;
+        // What was in a snapshot does not come back past a guard of its source, which the model has forgotten.
+        let has_blocks = !self.settings.blocks.is_empty()
+            || self.repositories.values().any(|it| !it.ended_blocks.is_empty());
+        skip_if(repo.1 == Place::Snapshot && has_blocks)?;
         let judgement = self.judge_return(who, repo, item);
         // The guard comes back first, and so also with an undo that then fails.
         skip_if(judgement != Ok(true) && !self.at(repo).ended_blocks.is_empty())?;

@@ -98,7 +98,8 @@ pub(super) async fn change(
 pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool) -> anyhow::Result<Guard> {
     let edit = Edit::new(name, flags, remove)?;
     let guard = change(api, name, |guard| edit.apply(guard)).await?;
-    edit.warn(&guard);
+    edit.warn();
+    warn(&guard.warnings);
     Ok(guard)
 }
 
@@ -172,14 +173,13 @@ impl<'a> Edit<'a> {
         Ok(())
     }
 
-    /// Call this with the guard that was saved.
-    pub(super) fn warn(&self, guard: &Guard) {
+    /// Call this once the guard is saved.
+    pub(super) fn warn(&self) {
         if self.flags.report_only && (self.flags.also_published || !self.flags.ecosystem.is_empty()) {
             eprintln!(
                 "Warning: --ecosystem and --also-published hold at once, also for what wider guards refuse here."
             );
         }
-        warn(&guard.warnings);
     }
 }
 

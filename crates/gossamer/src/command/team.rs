@@ -101,7 +101,12 @@ async fn set(
         }
     }
     let change = Change::read(api, options).await?;
-    let team = Resource::new(api, calls::TEAM, &options.team).change(|fields| change.apply(fields)).await?;
+    let resource = Resource::new(api, calls::TEAM, &options.team).with_query("warnings=true");
+    let mut team = resource.change(|fields| change.apply(fields)).await?;
+    let warnings = team.json.as_object_mut().and_then(|fields| fields.remove("warnings"));
+    super::guard::warn(
+        &serde_json::from_value::<Vec<String>>(warnings.unwrap_or_default()).unwrap_or_default(),
+    );
     caches::warn_of_losses(api, &change.own).await;
     team.print(output, |_| show(&team.json))
 }

@@ -70,7 +70,9 @@ async fn check_blob(
         return Ok(());
     }
     let mut refuse = |refusal| {
-        admission.count(&refusal);
+        if !record.is_dry_run() {
+            admission.count(&refusal);
+        }
         record.not_admitted(refusal)
     };
     let mut is_judged = false;

@@ -215,7 +215,9 @@ async fn admitted(
         let tags = reference.tag().map(std::slice::from_ref).unwrap_or_default();
         let question = Question { principal, action: Action::Pull, repository, tags, manifest };
         if let Err(refusal) = admission.check(head, question).await {
-            admission.count(&refusal);
+            if !record.is_dry_run() {
+                admission.count(&refusal);
+            }
             let problem = record.not_admitted(refusal);
             return Some(
                 (problem.status(), Json(ErrorBody::new(ErrorCode::Denied, problem.detail()))).into_response(),

@@ -269,6 +269,7 @@ impl<'a> Draft<'a> {
         }
         if kind == Kind::Team {
             self.note_disowned(name);
+            self.note_patterns_of(name);
         } else if kind == Kind::Plugin {
             self.remove_from_rules(&format!("plugin/{name}"));
             self.notes.push(format!(

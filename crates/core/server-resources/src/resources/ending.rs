@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gossamer_events::{SnapshotMark, owner_key};
-use gossamer_guards::{Block, Guard, IMAGE};
+use gossamer_guards::{ActiveGuard, Block, Guard, IMAGE};
 use gossamer_oci::{Reference, RepositoryName};
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::api;
@@ -22,6 +22,8 @@ use super::{Error, Kind, Request, Resources};
 /// The kinds of the marks that have an [`Ended`].
 pub(super) const ENDED_GUARD: &str = "ended-guard";
 pub(super) const ENDED_SETTINGS: &str = "ended-settings";
+/// Has the sources of a deleted snapshot.
+const ENDED_SNAPSHOT: &str = "ended-snapshot";
 
 const SNAPSHOT_MARKS: &str = "/gossamer.snapshot";
 
@@ -38,6 +40,17 @@ impl Resources {
     /// too, so that the next one of that name begins without them.
     pub async fn end_settings(&self, deleted: &RepositoryName) -> Result<(), Error> {
         let name = owner_key(deleted);
+        // The marks of a snapshot are deleted after its content.
+        if let Some(sources) = self.sources_of(name).await? {
+            let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
+                // What an earlier snapshot of this name had may still come back too.
+                let earlier = draft.view().state.ended::<BTreeSet<String>>(ENDED_SNAPSHOT, name);
+                let all = &sources | &earlier.map(|earlier| earlier.had).unwrap_or_default();
+                draft.set_mark(ENDED_SNAPSHOT, name, Some(draft.ended_now(all)));
+                Ok(())
+            };
+            self.change(Request::of(&Principal::Core), &edit).await?;
+        }
         let state = self.refresh().await?;
         // A cache fetches the same images again, so deleting one of its repositories only empties that.
         let has_guard = state.guard(name).is_some() && !state.layout.is_in_cache(name);
@@ -57,10 +70,13 @@ impl Resources {
         self.change(Request::of(&Principal::Core), &edit).await.map(drop)
     }
 
-    /// Call this before anything comes back that was deleted at this time. It must not be served without the guard that it had.
-    pub async fn restore_guard(&self, name: &str, deleted: OffsetDateTime) -> Result<(), Error> {
-        if self.refresh().await?.ended_since::<Guard>(ENDED_GUARD, name, deleted).is_none() {
-            return Ok(());
+    /// Call this before anything comes back that was deleted at this time. It must not be served without the guards that it
+    /// had. Returns whether one has come back.
+    pub async fn restore_guard(&self, name: &str, deleted: OffsetDateTime) -> Result<bool, Error> {
+        let state = self.refresh().await?;
+        state.require_guards_of_sources(name, deleted)?;
+        if state.ended_since::<Guard>(ENDED_GUARD, name, deleted).is_none() {
+            return Ok(false);
         }
         let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
             let state = draft.view().state;
@@ -76,7 +92,8 @@ impl Resources {
             draft.set_mark(ENDED_GUARD, name, None);
             Ok(())
         };
-        self.change(Request::of(&Principal::Core), &edit).await.map(drop)
+        let report = self.change(Request::of(&Principal::Core), &edit).await?;
+        Ok(!report.changes.is_empty())
     }
 
     /// The settings that have ended with the repository since this time, without readers and secrets. None if it has others now.
@@ -96,7 +113,7 @@ impl Resources {
     pub(super) async fn forget_ended(&self) -> Result<(), Error> {
         let state = self.in_force().0;
         let mut obsolete = Vec::new();
-        for kind in [ENDED_GUARD, ENDED_SETTINGS] {
+        for kind in [ENDED_GUARD, ENDED_SETTINGS, ENDED_SNAPSHOT] {
             for name in state.marked(kind) {
                 let Ok(repository) = name.parse() else { continue };
                 let parts = self.registry.with_deletions(repository).await?;
@@ -117,11 +134,18 @@ impl Resources {
         self.change(Request::of(&Principal::Core), &edit).await.map(drop)
     }
 
+    /// None unless the repository is a snapshot.
+    async fn sources_of(&self, name: &str) -> Result<Option<BTreeSet<String>>, Error> {
+        let Ok(marks) = format!("{name}{SNAPSHOT_MARKS}").parse() else { return Ok(None) };
+        let begun = Reference::Tag("begun".parse().map_err(Error::invalid)?);
+        let Some(stored) = self.find_manifest(&marks, &begun).await? else { return Ok(None) };
+        Ok(SnapshotMark::of(&stored.manifest).map(|mark| mark.sources().collect()))
+    }
+
     /// The snapshots that are under the guards of the repository which this part belongs to.
     async fn snapshots_of(&self, part: &RepositoryName) -> Result<BTreeSet<String>, Error> {
         let source = owner_key(part);
         let start = part.plugin().map(|format| format!("artifacts/{format}/")).unwrap_or_default();
-        let begun = Reference::Tag("begun".parse().map_err(Error::invalid)?);
         let mut snapshots = BTreeSet::new();
         let mut after = String::new();
         loop {
@@ -130,9 +154,7 @@ impl Resources {
             after = last.name.to_string();
             for marks in rows.iter().map(|row| &row.name) {
                 let Some(snapshot) = marks.as_str().strip_suffix(SNAPSHOT_MARKS) else { continue };
-                let stored = self.find_manifest(marks, &begun).await?;
-                let mark = stored.and_then(|stored| SnapshotMark::of(&stored.manifest));
-                if mark.is_some_and(|mark| mark.sources().any(|name| name == source)) {
+                if self.sources_of(snapshot).await?.is_some_and(|sources| sources.contains(source)) {
                     snapshots.insert(snapshot.to_owned());
                 }
             }
@@ -198,6 +220,32 @@ impl Draft<'_> {
 }
 
 impl State {
+    /// The content of a deleted snapshot comes back as an ordinary repository, which is not under the guards of the source.
+    fn require_guards_of_sources(&self, name: &str, deleted: OffsetDateTime) -> Result<(), Error> {
+        let Some(sources) = self.ended_since::<Vec<String>>(ENDED_SNAPSHOT, name, deleted) else {
+            return Ok(());
+        };
+        let shares = self.shares();
+        let covering =
+            |name: &str| self.guards.covering(name, shares.owner(name).map(|share| share.team.as_str()));
+        let format = name.strip_prefix("artifacts/").and_then(|rest| rest.split('/').next());
+        let own = covering(name);
+        for source in sources {
+            let is_lost = |guard: &Arc<ActiveGuard>| guard.can_refuse(format) && !own.contains(guard);
+            // A guard that has ended earlier was copied to the snapshot.
+            if covering(&source).iter().any(is_lost)
+                || self.ended_since::<Guard>(ENDED_GUARD, &source, deleted).is_some()
+            {
+                return Err(Error::Conflict(format!(
+                    "this was a snapshot of {}, whose guard would not hold for it any longer: take a new snapshot, or \
+                     restore it from a backup",
+                    source.trim_start_matches("artifacts/")
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// One guard that does the work of this one and of the stored one of its name. None if there is no such guard.
     fn guard_with(&self, added: Guard) -> Option<Guard> {
         match self.entry(Kind::Guard, &added.name) {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use gossamer_events::snapshot_marks_of_any;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Page;
-use gossamer_registry::clean_up::{Cleaned, KeepRules};
+use gossamer_registry::clean_up::{Cleaned, KeepRules, is_wide};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
 
 use super::draft::{Caller, Draft};
-use super::patterns::require_origins;
+use super::patterns::{literal_start, require_origins};
 use super::{Error, Kind, Request, Resources};
 
 impl Resources {
@@ -22,7 +22,16 @@ impl Resources {
         } else if deletes && self.is_snapshot(name).await? {
             return Err(Error::Conflict(format!("{name} is a snapshot, and keeps all that it has")));
         }
+        let example = if is_wide(name) { format!("{}0", literal_start(name)) } else { name.to_owned() };
         let stored = self.stored_repository(name).await?.keep;
+        if let Some(group) = self.in_force().layout().group_of(&example)
+            && deletes
+            && rules.named(name) != stored.as_ref()
+        {
+            return Err(Error::invalid(format!(
+                "the group {group} stores no images: give its members a clean-up"
+            )));
+        }
         if let Some(rule) = rules.wide.get(name).filter(|rule| stored.as_ref() != Some(rule)) {
             require_origins(name, rule)?;
         }

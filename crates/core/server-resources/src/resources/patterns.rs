@@ -1,6 +1,6 @@
 //! The rules of patterns and teams: who may set them, and what a repository gets from them. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_guards::{ALL_IMAGES, Scope};
 use gossamer_server_api::api;
@@ -83,11 +83,11 @@ impl Draft<'_> {
     }
 
     /// The readers of a cache of images pull with its login, and are an administrator's choice also within a team.
-    fn require_right_to_open_caches(&self, caller: &Caller<'_>, name: &str) -> Result<(), Error> {
+    pub(super) fn require_right_to_open_caches(&self, caller: &Caller<'_>, name: &str) -> Result<(), Error> {
         for cache in self.view().state.caches() {
             if Scope::of(name).reaches_below(&cache.name) {
                 caller.require_administrator(&format!(
-                    "open the cache {}; name a narrower pattern",
+                    "open images of the cache {}; name only what is outside it",
                     cache.name
                 ))?;
             }
@@ -95,7 +95,7 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// An owner's pattern must not open a cache that an administrator adds later.
+    /// The readers that an owner has named must not get a cache that an administrator adds later.
     pub(super) fn refuse_caches_that_owners_open(&self) -> Result<(), Error> {
         let (before, after) = (self.before().state, self.view().state);
         let shares = after.shares();
@@ -103,9 +103,10 @@ impl Draft<'_> {
             if before.repository(&cache.name).is_some_and(|earlier| earlier.upstream.is_some()) {
                 continue;
             }
-            for (pattern, rules) in after.repositories_with(Aspect::Wide) {
-                let is_of_owners = Kind::Repository.team(pattern, &shares).is_some()
-                    && !self.stated_patterns.contains(pattern);
+            for (pattern, rules) in after.repositories_with(Aspect::Readers) {
+                let is_stated =
+                    self.stated_patterns.contains(pattern) || self.is_edited(Kind::Repository, pattern);
+                let is_of_owners = Kind::Repository.team(pattern, &shares).is_some() && !is_stated;
                 if is_of_owners
                     && Scope::of(pattern).reaches_below(&cache.name)
                     && let Some(reader) = rules.readers.iter().find(|reader| !cache.readers.contains(reader))
@@ -118,6 +119,22 @@ impl Draft<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The rules of patterns are for names, whoever owns them, so they stay. The next team with those names gets them.
+    pub(super) fn note_patterns_of(&mut self, team: &str) {
+        let state = self.before().state;
+        let mut names = BTreeSet::new();
+        for kind in [Kind::Repository, Kind::Guard] {
+            names.extend(
+                state.of_team(kind, team, self.formats).into_keys().filter(|name| name.contains('*')),
+            );
+        }
+        if !names.is_empty() {
+            let names = Vec::from_iter(names).join(", ");
+            self.notes
+                .push(format!("these patterns keep their guards, clean-ups and immutable tags: {names}"));
+        }
     }
 
     /// The next guard of such a pattern is its team's.

@@ -270,6 +270,9 @@ impl Draft<'_> {
         }
         // Whoever may delete the repository can end its readers' access anyway.
         let only_removes = wanted.readers.iter().all(|reader| present.readers.contains(reader));
+        if !only_removes {
+            self.require_right_to_open_caches(caller, name)?;
+        }
         if wanted.readers != present.readers && !(only_removes && caller.rights_in(name).may_delete) {
             match self.view().state.shares().owner(name) {
                 Some(share) => caller.require_owner(share.team.as_str())?,

@@ -135,6 +135,9 @@ impl Restorer {
             let guarded =
                 resources::restore_guards(&self.api, &self.snapshot, &report.repositories, &self.options)
                     .await?;
+            report.remarks.notes.extend(guarded.iter().map(|name| {
+                format!("{} gets the guard that the backup has, without later blocks", names::short(name))
+            }));
             self.apply(&plan, &mut report).await;
             let Report { repositories, remarks, .. } = &mut report;
             resources::compare_guards(&self.api, &self.snapshot, repositories, &guarded, remarks).await?;

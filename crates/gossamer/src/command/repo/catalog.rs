@@ -11,6 +11,8 @@ use gossamer_server::api::calls;
 use reqwest::Method;
 use serde_json::json;
 
+use super::resource::{is_prefix, is_stored};
+use super::settings::find_resource;
 use crate::api::Api;
 use crate::cli::Output;
 use crate::command::managed::Managed;
@@ -72,6 +74,12 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
     let name = names::existing(given, |name| found.contains_key(name));
     let name = name.as_str();
     let Some(mut parts) = found.remove(name) else {
+        if let Some(advice) = advice_without_content(api, name).await? {
+            bail!(
+                Failure::new(Class::NotFound, format!("{name} has only settings, and no images of its own"))
+                    .advise(advice)
+            );
+        }
         // `go/main` is also a part of `artifacts/cargo/main`.
         let is_alike = |like: &&String| format!("/{like}").contains(&format!("/{name}"));
         let advice = found
@@ -117,6 +125,21 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
             .with_context(|| format!("cannot delete {part}; {done} of {} parts are deleted", parts.len()))?;
     }
     require_gone(api, name).await
+}
+
+/// How to be rid of a name that has settings and stores nothing. None for any other.
+async fn advice_without_content(api: &Api, name: &str) -> anyhow::Result<Option<String>> {
+    if name.starts_with("artifacts/") {
+        return Ok(None);
+    }
+    let Some(stored) = find_resource(api, name).await?.filter(is_stored) else { return Ok(None) };
+    Ok(Some(if stored.contains_key("upstream") {
+        format!("End the cache with `gossamer repo set {name} --no-upstream`.")
+    } else if is_prefix(&stored) {
+        format!("End the group with `gossamer repo set {name} --remove --include MEMBER` for its members.")
+    } else {
+        format!("`gossamer repo show {name}` lists them, and `repo set --remove` takes them away.")
+    }))
 }
 
 /// Whether pypi or a package format answers for it. The name does not tell: a plugin called npm may be the user's own.

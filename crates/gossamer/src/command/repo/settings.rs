@@ -144,8 +144,8 @@ async fn set_others(
     let name = name.as_str();
 
     let Written { resource, guard: saved_guard, warnings } = resource::set(api, name, change, guard).await?;
-    if let Some((edit, saved)) = guard.zip(saved_guard.as_ref()) {
-        edit.warn(saved);
+    if let Some(edit) = guard {
+        edit.warn();
     }
     let is_prefix = of_format.is_none() && resource.as_ref().is_some_and(resource::is_prefix);
     if !change.access.readers.is_empty() && !change.remove && !is_wide(name) && !is_prefix {
@@ -300,5 +300,5 @@ pub(super) fn changed_options(
 
 pub(super) fn absent(name: &str, key: &str) -> Failure {
     Failure::new(Class::NotFound, format!("{name:?} is not in {key}, so nothing was changed"))
-        .advise("Write it as `gossamer repo show` shows it.")
+        .advise("Write it as `gossamer repo show` shows it, and remove it where that says it comes from.")
 }

@@ -92,7 +92,8 @@ pub(super) async fn undo(
         }
         let undone = match repositories::require_undo(admin.v2(), &parts, &named).await {
             Ok(()) => {
-                restore_guard(&by, &parts, &repository, named.rows.first().map(|row| row.at)).await?;
+                let deleted = named.rows.first().map(|row| row.at);
+                answer.warnings.extend(restore_guard(&by, &parts, &repository, deleted).await?);
                 repositories::undo(admin.v2(), &parts, &named.stored, references.clone()).await
             }
             Err(refusal) => Err(refusal),
@@ -111,7 +112,7 @@ pub(super) async fn undo(
     }
     // After the content, so that no upstream is asked for a name that is about to come back.
     if restores_settings {
-        restore_guard(&by, &parts, &repository, settings.earliest).await?;
+        answer.warnings.extend(restore_guard(&by, &parts, &repository, settings.earliest).await?);
         settings.restore(&admin, &by, &parts, &mut answer).await?;
     } else if settings.can_return() {
         let name = shown_name(&repository);
@@ -122,17 +123,24 @@ pub(super) async fn undo(
     Ok(Json(answer))
 }
 
-/// Must come before anything that was deleted at this time.
+/// Must come before anything that was deleted at this time. Returns a warning, since a guard also holds for newer content.
 async fn restore_guard(
     by: &Principal,
     parts: &Parts,
     repository: &str,
     deleted: Option<OffsetDateTime>,
-) -> Result<(), Problem> {
+) -> Result<Option<String>, Problem> {
     let Some((resources, deleted)) = parts.extensions.get::<Arc<Resources>>().zip(deleted) else {
-        return Ok(());
+        return Ok(None);
     };
-    resources.restore_guard(repository, deleted).await.map_err(|error| super::resources::problem(by, error))
+    let restoring = resources.restore_guard(repository, deleted).await;
+    let is_back = restoring.map_err(|error| super::resources::problem(by, error))?;
+    let name = shown_name(repository);
+    Ok(is_back.then(|| {
+        format!(
+            "the guard of the deleted {name} is back, for all that it has: see `gossamer repo show {name}`"
+        )
+    }))
 }
 
 pub(super) async fn drop_for_good(

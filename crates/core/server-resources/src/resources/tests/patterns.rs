@@ -48,10 +48,11 @@ fn only_an_administrator_opens_a_cache_by_a_pattern() {
     world
         .put(Kind::Repository, "platform/hub", json!({ "upstream": { "url": "https://a.example.org" } }))
         .unwrap();
+    world.rights.insert("platform/hub/app".to_owned(), Rights { may_configure: true, may_delete: true });
     let public = json!({ "readers": ["anonymous"] });
-    for name in ["platform/**", "platform/hub/*"] {
+    for name in ["platform/**", "platform/hub/*", "platform/hub/app"] {
         let refusal = world.put_as(Some("platform"), Kind::Repository, name, public.clone()).unwrap_err();
-        assert!(refusal.contains("open the cache platform/hub"), "{refusal}");
+        assert!(refusal.contains("open images of the cache platform/hub"), "{refusal}");
     }
     world.put_as(Some("platform"), Kind::Repository, "platform/base/**", public.clone()).unwrap();
     assert!(
