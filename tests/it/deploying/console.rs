@@ -250,10 +250,11 @@ fn names_every_route(site: &Site, document: &Value) {
     };
     let table = std::fs::read_to_string(format!("{core}/server-api/src/api/calls/table.rs")).unwrap();
     let path_of = |call: &str| {
-        let line = table.lines().find(|line| line.trim_start().starts_with(&format!("{call}: "))).unwrap();
-        format!("/api/v1/{}", line.split('"').nth(1).unwrap())
+        let line = table.lines().find(|line| line.trim_start().starts_with(&format!("{call}: ")))?;
+        Some(format!("/api/v1/{}", line.split('"').nth(1).unwrap()))
     };
-    let mut routes: Vec<_> = in_routers(r"\bcalls::\K[A-Z_]+\b").lines().map(path_of).collect();
+    // Other crates have a module `calls` too, with names that the table lacks.
+    let mut routes: Vec<_> = in_routers(r"\bcalls::\K[A-Z_]+\b").lines().filter_map(path_of).collect();
     routes.extend(in_routers(r#"\.route\("\K/api/v1/[^"]+"#).lines().map(str::to_owned));
     routes.iter_mut().for_each(|route| route.retain(|letter| letter != '*'));
     // One loop adds these.

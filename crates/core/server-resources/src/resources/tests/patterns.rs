@@ -35,7 +35,8 @@ fn an_owner_sets_readers_and_a_guard_for_exactly_the_patterns_within_the_team() 
         let readers =
             world.put_as(Some("platform"), Kind::Repository, name, json!({ "readers": ["team/shop"] }));
         assert_eq!(readers.is_ok(), is_within, "{name}: {readers:?}");
-        let npm = json!({ "blocks": [{ "format": "npm", "package": "ui", "reason": "old" }] });
+        let npm =
+            json!({ "blocks": [{ "format": "npm", "package": "ui", "versions": "1.0.0", "reason": "old" }] });
         let guard = if name.starts_with("artifacts/") { npm } else { blocking() };
         let guard = world.put_as(Some("platform"), Kind::Guard, name, guard);
         assert_eq!(guard.is_ok(), is_within, "{name}: {guard:?}");
