@@ -145,6 +145,7 @@ impl Model {
             repo.0 == Kind::Npm && (present.is_some() || taken.is_some()),
             "npm takes each version once",
         )?;
+        skip_if(self.is_spared_by_undo(repo, item))?;
         if present.is_none() {
             self.check_not_hiding(repo, item)?;
             refuse_if(

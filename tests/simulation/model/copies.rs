@@ -23,6 +23,7 @@ impl Model {
         skip_if(
             present.is_some_and(|present| exceptions::may_share_manifest(target.0, [present, artifact])),
         )?;
+        skip_if(self.is_spared_by_undo(target, item))?;
         let lacks_attachments = present.is_some_and(|present| {
             !artifact.attachments.is_empty()
                 && !exceptions::is_same_manifest(target.0, [present.upload, artifact.upload])
@@ -100,6 +101,11 @@ impl Model {
         skip_if(source == target)?;
         self.need(who, &[Right::Pull], source)?;
         self.need(who, &[Right::Create], target)?;
+        if self.has_upstream(source) {
+            // The snapshot gets the URL of the upstream.
+            skip_if(self.at(target).snapshot_of == Some(source.1))?;
+            self.need(who, &[Right::Configure], source)?;
+        }
         if let Some(place) = self.at(target).snapshot_of {
             skip_if(place == source.1)?;
             return Err(Verdict::Refuse("it is the snapshot of another repository"));

@@ -117,6 +117,12 @@ pub(super) fn is_judged_once_stored(kind: Kind) -> bool {
 }
 
 impl Model {
+    /// `operating/deleting.md`: no clean-up deletes what was brought back, but a rule may refuse to take it once more.
+    pub(super) fn is_spared_by_undo(&self, repo: Repo, item: Item) -> bool {
+        let is_restored = self.at(repo).own(item).is_some_and(|file| file.is_restored);
+        is_restored && repo.0.has_groups() && self.rule_of(repo).is_some()
+    }
+
     /// `reference/formats.md`, "Upstreams": that is also so for a fetched package that the upstream has lost.
     pub(super) fn is_as_in_outage(&self, cache: Repo, package: Package) -> bool {
         let is_offered = package.items().any(|item| self.upstream.offers.contains_key(&(cache.0, item)));

@@ -154,6 +154,13 @@ impl Model {
         allowed?;
         let ends_wide_rule = scope.is_wide() && rule.is_none() && settings.keep.contains_key(&scope);
         skip_if(ends_wide_rule && settings.has_several_wide_rules())?;
+        // A format then applies the inherited rule once to what was brought back, which the model would go on sparing.
+        if let (Scope::Repo(repo), None) = (scope, rule) {
+            let inherits = settings.keep.keys().any(|other| other.is_wide() && other.covers(repo));
+            skip_if(
+                inherits && repo.0 != Kind::Image && self.at(repo).live.iter().any(|file| file.is_restored),
+            )?;
+        }
         if let Scope::Repo(group @ Repo(_, Place::Group)) = scope
             && self.may_refuse_rule(group, rule)
         {

@@ -38,6 +38,11 @@ impl Model {
 
     /// A member cannot publish a name that its group gets, or got, from another source.
     pub(super) fn check_one_source(&self, repo: Repo, package: Package) -> Result<(), Verdict> {
+        if repo.0 == Kind::Image && self.settings.members.contains(&repo) && self.at(repo).live.is_empty() {
+            // A group of images may have recorded the other member as the source, although it has served nothing yet.
+            let mut others = self.settings.members.iter().filter(|it| it.0 == Kind::Image && **it != repo);
+            skip_if(others.any(|other| self.at(*other).was_used))?;
+        }
         if !repo.0.has_groups() || !self.is_bound_by_group(repo) || self.at(repo).claims(package) {
             return Ok(());
         }

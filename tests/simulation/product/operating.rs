@@ -72,7 +72,10 @@ impl Product {
         }
         self.start_cores().await;
         // A webhook is not told what a restore has lost, so its receiver begins anew.
-        self.administer("webhook delete first");
+        // A second restore has removed it already, since the one in the backup was deleted after the first.
+        if self.get(Who::Admin, "/api/v1/webhooks/first").await.is_success() {
+            self.administer("webhook delete first");
+        }
         self.outdated_events = self.subscriber.received().len();
         self.subscribe("first", &self.subscriber);
     }
