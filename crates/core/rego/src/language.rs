@@ -193,7 +193,7 @@ fn check_constant(
     Ok(())
 }
 
-/// Of the packages with an output rule: the preferred one, else the first of those with the shortest path.
+/// Chooses among the packages with an output rule: the preferred one, else the first with the shortest path.
 fn deciding_package(modules: &[Module], dialect: &Dialect) -> Result<Vec<String>, CompileError> {
     let is_output = |rule: &ast::Rule| rule.path.first().and_then(Term::constant) == Some(&OUTPUT.into());
     let deciding = modules.iter().filter(|module| module.rules.iter().any(is_output));

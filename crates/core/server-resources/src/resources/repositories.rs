@@ -227,7 +227,7 @@ impl Draft<'_> {
                 };
                 sizes.extend(records.values().map(|record| record.text().len()));
             }
-            // Those of deleted repositories take room until they can no longer be brought back.
+            // The settings of deleted repositories take room until they can no longer be brought back.
             let mut bytes: usize = sizes.iter().sum();
             for kind in [ENDED_GUARD, ENDED_SETTINGS] {
                 let ended = state.marked(kind).into_iter().filter(|name| team_of(name) == team);
