@@ -151,7 +151,9 @@ is_ours(repository, name) if {
 	digest_of(sprintf("%s/%s", [repository, name]), "simple", data.layers["text/html"])
 }
 
-# The digest of the setting that names a repository's upstream.
+# The core answers these three lookups from the stub of the repository's record.
+
+# The key of what was fetched from the repository's upstream.
 upstream_of(repository) := digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.upstream)
 
 # An upstream with rules, such as reserved names. The plugin then decides on each of its files, fetched or not.

@@ -16,7 +16,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-peer", &[]),
     ("gossamer-memo", &[]),
     ("gossamer-keep", &["disk", "guards"]),
-    ("gossamer-settings", &["oci"]),
+    ("gossamer-settings", &["keep", "oci"]),
     ("gossamer-guards", &["oci"]),
     ("gossamer-tls", &[]),
     ("gossamer-goplugin", &["tls"]),

@@ -14,6 +14,7 @@ mod functions;
 mod group;
 mod headers;
 mod index;
+mod lease;
 mod lifecycle;
 mod lost;
 mod memory;
@@ -78,7 +79,7 @@ enum Hosting {
     Host,
     /// A plugin of plain files, which have neither packages nor versions.
     Files,
-    /// A plugin that also stores settings and fetched files in a way of its own.
+    /// A plugin that also stores fetched files in a way of its own.
     Plugin(Arc<dyn embedded::Storage>),
 }
 

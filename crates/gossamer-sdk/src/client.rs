@@ -35,6 +35,7 @@ mod mesh;
 mod push;
 mod reader;
 mod recording;
+pub(crate) mod records;
 mod relay;
 mod transport;
 

@@ -87,6 +87,7 @@ impl Delegation {
 /// Lets `plugin` answer a request for its user. If it fails after the registry has refused the user, the core is told,
 /// and answers with the missing right.
 pub(crate) async fn serve(plugin: Router, mut request: Request) -> Result<Response, Infallible> {
+    crate::client::records::note_records(request.headers_mut());
     let Some(span) = gossamer_node::traces::Span::of_request(&mut request, "/artifacts") else {
         return delegated(plugin, request).await;
     };

@@ -14,7 +14,7 @@ use crate::{
     Tag, Tagged,
 };
 
-const FORMAT: Format = Format::new("the document", 1);
+pub(crate) const FORMAT: Format = Format::new("the document", 1);
 
 /// Cores store a manifest with this annotation only for a user who has the rights that it lists.
 const REQUIRES: &str = "dev.gossamer.access.requires";

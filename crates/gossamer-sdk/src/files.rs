@@ -221,7 +221,16 @@ impl<F: FileFormat> Files<F> {
         repository: &Repository<F>,
         change: crate::Tagged,
     ) -> Result<(), ApiError> {
-        self.reconciler.is_handled(repository.metadata(), change.event).await.map(drop)
+        self.until_event_handled(repository, change.event).await
+    }
+
+    #[doc(hidden)]
+    pub async fn until_event_handled(
+        &self,
+        repository: &Repository<F>,
+        event: Option<crate::Position>,
+    ) -> Result<(), ApiError> {
+        self.reconciler.is_handled(repository.metadata(), event).await.map(drop)
     }
 
     /// Makes the list show all that the registry has now.

@@ -47,6 +47,8 @@ pub use body_reader::BodyReader;
 pub use checksum::{Checksum, InvalidChecksum, Verifier};
 #[doc(hidden)]
 pub use client::clean_up::without_quota;
+#[doc(hidden)]
+pub use client::records::{CoreStep, records_epoch};
 pub use client::{
     Artifact, ClientError, Deleted, Image, Precondition, Pushed, RegistryClient, TagEntry, Tagged,
     TransportError,

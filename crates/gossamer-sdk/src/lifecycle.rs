@@ -20,6 +20,7 @@ use futures::future::BoxFuture;
 use gossamer_events::owner_key;
 #[doc(hidden)]
 pub use gossamer_keep::{Ages, Entry, KeepRule, Origin, names_pre_release, numeric_order};
+use gossamer_settings::calls::Committed;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -33,7 +34,7 @@ pub use self::retention::keep_rule;
 use self::schedule::Schedule;
 use crate::beskar::{Answer, ApiError, Parameters, required};
 use crate::layout::{AnyRepository, Layout, Repository};
-use crate::{Context, Effect, Event, Manifest, RepositoryName, Tag, TagEntry};
+use crate::{Context, CoreStep, Effect, Event, Manifest, RepositoryName, Tag, TagEntry};
 
 /// The part that makes a repository a snapshot. Cores know it.
 const SNAPSHOT_PART: &str = "gossamer.snapshot";
@@ -346,7 +347,7 @@ impl AnyLifecycle {
         Router::new()
             .route(&path("promote"), post(promote))
             .route(&path("snapshot"), post(snapshot).delete(delete_snapshot))
-            .route(&path("retention"), get(retention).put(set_retention))
+            .route(&path("retention"), get(retention).put(set_retention).post(apply_retention))
             .with_state(Arc::clone(self))
     }
 
@@ -509,4 +510,14 @@ async fn set_retention(
     answer.extend((!warnings.is_empty()).then(|| ("warning", json!(warnings.join(" ")))));
     answer.extend(this.coverage(&repository, &rule).await?);
     Ok(Answer(answer.into_iter().collect()))
+}
+
+async fn apply_retention(
+    State(this): Shared,
+    step: CoreStep,
+    Parameters(committed, _): Parameters<Committed>,
+) -> Result<Answer, ApiError> {
+    step.require_settle()?;
+    this.apply_stored(&this.format.parse(&committed.repository)?).await?;
+    Ok(Answer(json!({})))
 }

@@ -34,6 +34,9 @@ pub struct Settings {
     pub tag: Tag,
     /// The layer with the minimum age. Without it, that is among the facts of the file.
     pub layer: Option<MediaType>,
+    /// Whether the plugin goes by the catalog's record. The tag then has a stub.
+    #[serde(default)]
+    pub record: bool,
 }
 
 /// An OCI repository that belongs to a repository of a plugin which declares its [`Parts`].

@@ -308,7 +308,11 @@ pub(crate) enum Change {
     },
     Events(EventChange),
     Credential(CredentialChange),
-    Resources(resources::ResourceChange),
+    /// The stubs are stored only if the change is made.
+    Resources {
+        change: resources::ResourceChange,
+        stubs: Vec<NewManifest>,
+    },
     RecordEvents(history::RecordedEvents),
     PutVerdicts {
         key: String,
@@ -353,6 +357,8 @@ pub(crate) struct Stamp {
 pub(crate) struct Applied {
     /// The last event it appended.
     pub(crate) sequence: Option<Sequence>,
+    /// The same for each stub of a change of resources.
+    pub(crate) sequences: Vec<Option<Sequence>>,
     /// The number of affected items, for changes that count them.
     pub(crate) count: u64,
     /// The owner after a claim.
@@ -462,7 +468,7 @@ impl Change {
             | Self::ListFiles { .. }
             | Self::Identify { .. }
             | Self::Credential(_)
-            | Self::Resources(_)
+            | Self::Resources { .. }
             | Self::RecordEvents(_)
             | Self::PutVerdicts { .. }
             | Self::AddDownloads(_)

@@ -8,6 +8,7 @@ use gossamer_guards::{ALL_IMAGES, Scope, names_repository};
 use gossamer_keep::calls::{AgesPage, Status};
 pub use gossamer_keep::{Contents, KeepRule, calls};
 use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_settings::Sections;
 use time::{Duration, OffsetDateTime};
 
 use crate::catalog::Stamp;
@@ -191,18 +192,9 @@ impl Registry {
         self.inner.rule_source.get().is_some_and(|source| source.allows_deletes())
     }
 
-    /// Whether a format has stored a rule of its own for the repository.
-    pub async fn has_rule_in_format(&self, name: &str) -> Result<bool, Error> {
-        let part = format!("{name}{}", crate::manifests::RULE_PART).parse::<RepositoryName>().ok();
-        let part = part.filter(|part| part.plugin().is_some());
-        let Some((part, tag)) = part.zip("retention".parse::<Tag>().ok()) else { return Ok(false) };
-        let stored = match self.manifest(&part, &tag.into()).await {
-            Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => return Ok(false),
-            stored => stored?,
-        };
-        let rule = stored.manifest.annotations().get("dev.gossamer.retention");
-        let rule = rule.and_then(|text| serde_json::from_str::<serde_json::Value>(text).ok());
-        Ok(rule.is_some_and(|rule| rule.get("keep_versions") != Some(&0.into())))
+    /// Whether a format's repository has a rule of its own.
+    pub fn has_rule_in_format(&self, name: &str) -> bool {
+        self.records().sections(name).is_some_and(Sections::has_own_rule)
     }
 
     /// Removes a manifest whose place an upload has taken, unless it is spared, or a tag or an index names it. That cannot

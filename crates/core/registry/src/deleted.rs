@@ -139,8 +139,8 @@ impl Registry {
         Ok(())
     }
 
-    /// A user has saved the clean-up of a format's repository, which is kept in `part`.
-    pub(crate) async fn after_saving_rule(&self, part: &RepositoryName) {
+    /// A user has saved the clean-up of a format's repository, whose stub is in `part`.
+    pub async fn after_saving_rule(&self, part: &RepositoryName) {
         let freeing = async {
             self.advance_resources().await?;
             let whole = owner_key(part);

@@ -30,6 +30,7 @@ mod outage;
 mod page;
 mod probe;
 mod quota;
+pub mod records;
 mod registry;
 mod released;
 mod relocation;

@@ -34,7 +34,7 @@ impl Registry {
 
     /// Returns false, and changes nothing, if another change came first.
     pub async fn change_resources(&self, change: ResourceChange) -> Result<bool, Error> {
-        Ok(self.inner.catalog.apply(Change::Resources(change)).await?.count > 0)
+        Ok(self.change_records(change, &[]).await?.is_some())
     }
 
     /// Raises the version of the resources, and changes none. Cores record that version outside the catalog, so that they

@@ -15,9 +15,6 @@ use crate::{Condition, Error, Registry, blocking};
 
 mod layers;
 
-/// Where a format keeps the clean-up of a repository.
-pub(crate) const RULE_PART: &str = "/gossamer.retention";
-
 /// A manifest to store.
 #[derive(Clone, Debug)]
 pub struct PutManifest {
@@ -101,6 +98,20 @@ impl Registry {
         replaced: Replaced,
     ) -> Result<Stored, Error> {
         self.admit(2 * put.content.len() as u64)?; // once in the journal, once in the database
+        let new = self.new_manifest(put, sparse, past, replaced).await?;
+        let digest = new.manifest.digest;
+        let subject = new.manifest.manifest.subject().map(|subject| subject.digest);
+        let applied = self.inner.catalog.apply(Change::PutManifest(Box::new(new))).await?;
+        Ok(Stored { digest, subject, sequence: applied.sequence })
+    }
+
+    pub(crate) async fn new_manifest(
+        &self,
+        put: PutManifest,
+        sparse: bool,
+        past: Past,
+        replaced: Replaced,
+    ) -> Result<NewManifest, Error> {
         let PutManifest { repository, reference, mut tags, content_type, condition, kept, content, author } =
             put;
         let expected = reference.digest().copied();
@@ -112,14 +123,10 @@ impl Registry {
         if let Reference::Tag(tag) = reference {
             tags.insert(0, tag);
         }
-        let digest = manifest.digest;
-        let subject = manifest.manifest.subject().map(|subject| subject.digest);
         let manifest = Arc::new(manifest);
         let identities = self.identify_new(&repository, vec![(Arc::clone(&manifest), &repository)]).await;
         let stamp = Stamp::now(author);
-        let is_rule = repository.plugin().is_some() && repository.as_str().ends_with(RULE_PART);
-        let rule_part = (is_rule && !past.is_restored).then(|| repository.clone());
-        let new = NewManifest {
+        Ok(NewManifest {
             repository,
             manifest,
             tags,
@@ -130,12 +137,7 @@ impl Registry {
             replaced,
             identities,
             stamp,
-        };
-        let applied = self.inner.catalog.apply(Change::PutManifest(Box::new(new))).await?;
-        if let Some(part) = rule_part {
-            self.after_saving_rule(&part).await;
-        }
-        Ok(Stored { digest, subject, sequence: applied.sequence })
+        })
     }
 
     /// # Errors

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::fs;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, RwLock};
 use std::time::Duration;
 
 use gossamer_events::{LogId, Sequence};
@@ -23,6 +23,7 @@ use crate::index::Index;
 use crate::model::UploadId;
 use crate::outage::Outage;
 use crate::quota::Quotas;
+use crate::records::{NoRecords, Records};
 use crate::retention::CollectionPolicy;
 use crate::store::{Store, lock};
 use crate::{Config, Error, blocking};
@@ -60,6 +61,7 @@ pub(crate) struct Inner {
     pub(crate) sessions: Sessions,
     pub(crate) collection: Arc<CollectionPolicy>,
     pub(crate) rule_source: OnceLock<Box<dyn RuleSource>>,
+    pub(crate) records: RwLock<Arc<dyn Records>>,
     /// Why this core's last collection removed nothing.
     pub(crate) needs_force: Mutex<Option<String>>,
     pub(crate) quotas: Quotas,
@@ -220,6 +222,7 @@ impl Inner {
             sessions,
             collection: Arc::new(collection),
             rule_source: OnceLock::new(),
+            records: RwLock::new(Arc::new(NoRecords)),
             needs_force: Mutex::default(),
             quotas,
             holder: UploadId::random()?.to_string(),

@@ -11,6 +11,7 @@ use gossamer_policy::{
     Lookups, Selector,
 };
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
+use gossamer_settings::{Form, Place};
 
 /// How many tags one answer may list. A policy that needs more needs its own index.
 const TAGS_MAX: usize = 10_000;
@@ -43,6 +44,11 @@ impl RegistryLookups {
     ) -> Result<Option<FoundBlob>, LookupError> {
         let ArtifactReference { repository, reference } = artifact;
         let found = match selector {
+            Selector::MediaType(wanted) if is_stub_of_pypi(artifact) => {
+                let stub = self.manifest(artifact)?;
+                let digest = stub.and_then(|stub| stub.manifest.annotations().get(wanted)?.parse().ok());
+                Ok(digest.zip(wanted.parse().ok()))
+            }
             Selector::MediaType(wanted) => {
                 self.registry
                     .resolve_layer(repository, reference, &|media_type, _| media_type.as_str() == wanted)
@@ -97,6 +103,12 @@ impl Lookups for RegistryLookups {
     fn read_blob(&self, reference: &BlobReference) -> BlobRead {
         BlobRead::Pending(Box::pin(blobs::read(self.registry.clone(), reference.clone())))
     }
+}
+
+/// Its annotations answer what the policy of pypi asks about a repository's record.
+fn is_stub_of_pypi(ArtifactReference { repository, reference }: &ArtifactReference) -> bool {
+    let place = reference.tag().and_then(|tag| Place::at(repository.as_str(), tag.as_str()));
+    place.is_some_and(|place| place.form == Form::Pypi)
 }
 
 fn found(stored: &StoredManifest) -> Result<FoundManifest, LookupError> {

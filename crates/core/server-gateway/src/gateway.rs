@@ -32,7 +32,7 @@ mod token_places;
 mod unanswered;
 pub mod upstream_urls;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::response::IntoResponse as _;
@@ -82,8 +82,6 @@ pub struct Gateway {
 pub struct Memory {
     choices: supplied::Choices,
     indexes: indexes::Indexes,
-    /// Downloads share one look into the catalog for a repository's members.
-    leases: Mutex<grouped::Leases>,
 }
 
 /// How a blob that a policy selected is served.
@@ -191,7 +189,7 @@ impl Gateway {
             let asks_group = if record.is_dry_run()
                 && let Decision::Forward { key } = &decision
             {
-                Box::pin(self.reads_group(&head, key.as_deref())).await?
+                self.reads_group(&head, key.as_deref())
             } else {
                 false
             };

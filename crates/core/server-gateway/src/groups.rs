@@ -1,63 +1,47 @@
-//! What cores read of the settings of a group, which is a repository that includes others. Its format does the rest.
+//! What cores read of the record of a group, which is a repository that includes others. Its format does the rest.
 
 use std::collections::BTreeMap;
 
 use gossamer_oci::files::supplied;
-use gossamer_oci::{Digest, Manifest, RepositoryName};
-use gossamer_policy::parts::Part;
-use gossamer_registry::{Error, Registry};
-use gossamer_settings::Settings;
+use gossamer_oci::{Digest, RepositoryName};
+use gossamer_registry::records::Records;
+use gossamer_settings::{Sections, Selection, Setting, Settings};
 
-use crate::settings;
-
-/// Ends the type of a layer that a group has if its settings are a blob.
-const MERGED: &str = ".merged.v1+json";
 const MEMBERS_MAX: usize = 128;
 
 /// Empty for settings that cannot be read, which their format does not use either.
-#[derive(Debug, Default)]
-pub struct Grouping(Settings);
+#[derive(Clone, Copy, Debug)]
+pub struct Grouping<'a>(Option<&'a Settings>);
 
-impl Grouping {
-    /// That of the part's repository.
-    pub async fn stored(registry: &Registry, part: &Part) -> Result<Self, Error> {
-        let Some(found) = settings::manifest(registry, part).await? else { return Ok(Self::default()) };
-        // The downloads of other repositories must not depend on a further blob.
-        let may_be_group = part.settings().is_some_and(|(_, place)| place.layer.is_none())
-            || found.manifest.layers().iter().any(|it| it.media_type.as_str().ends_with(MERGED));
-        let read =
-            if may_be_group { Self::read(registry, part, &found.manifest).await? } else { Self::default() };
-        Ok(Self(Settings { revision: Some(found.digest), ..read.0 }))
+impl<'a> Grouping<'a> {
+    pub fn of(records: &'a dyn Records, repository: &RepositoryName) -> Self {
+        Self(records.sections(repository.as_str()).and_then(Sections::packages))
     }
 
-    /// What `manifest` would say as the settings of the part's repository.
-    pub async fn read(registry: &Registry, part: &Part, manifest: &Manifest) -> Result<Self, Error> {
-        let mut sum = Settings::default();
-        for stored in settings::in_layers(registry, part, manifest).await? {
-            let read = Settings::of_keys(stored, &["includes", "upload_to"]).unwrap_or_default();
-            sum.includes.extend(read.includes);
-            sum.upload_to = sum.upload_to.or(read.upload_to);
-        }
-        Ok(Self(sum))
+    pub fn of_setting(setting: &'a Setting) -> Self {
+        Self(setting.packages().ok())
     }
 
-    pub(crate) fn is_group(&self) -> bool {
-        !self.0.includes.is_empty()
+    fn includes(self) -> &'a [Selection] {
+        self.0.map_or(&[], |settings| &settings.includes)
+    }
+
+    pub(crate) fn is_group(self) -> bool {
+        !self.includes().is_empty()
     }
 
     /// Without those of nested groups.
-    pub fn members(&self) -> Vec<RepositoryName> {
-        self.0.includes.iter().filter_map(|inclusion| long_name(&inclusion.repository)).collect()
+    pub fn members(self) -> Vec<RepositoryName> {
+        self.includes().iter().filter_map(|inclusion| long_name(&inclusion.repository)).collect()
     }
 
     /// The same, each with the patterns of the names for which it counts. None stands for all.
-    pub fn inclusions(&self) -> Vec<(RepositoryName, Vec<String>)> {
-        let includes = self.0.includes.iter();
-        includes.filter_map(|it| Some((long_name(&it.repository)?, it.names.clone()))).collect()
+    pub fn inclusions(self) -> Vec<(RepositoryName, Vec<String>)> {
+        self.includes().iter().filter_map(|it| Some((long_name(&it.repository)?, it.names.clone()))).collect()
     }
 
-    pub(crate) fn upload_to(&self) -> Option<RepositoryName> {
-        long_name(&self.0.upload_to.as_ref()?.repository).filter(|member| self.members().contains(member))
+    pub(crate) fn upload_to(self) -> Option<RepositoryName> {
+        long_name(&self.0?.upload_to.as_ref()?.repository).filter(|member| self.members().contains(member))
     }
 }
 
@@ -69,20 +53,21 @@ pub(crate) struct Members {
 }
 
 impl Members {
-    pub(crate) async fn stored(registry: &Registry, group: &Part) -> Option<Self> {
+    /// None if the group has too many members, or one of another format.
+    pub(crate) fn of(records: &dyn Records, group: &RepositoryName) -> Option<Self> {
         let mut revisions = BTreeMap::new();
-        let mut unread = vec![group.repository.clone()];
+        let mut unread = vec![group.clone()];
         while let Some(repository) = unread.pop() {
             if revisions.contains_key(&repository) {
                 continue;
             }
-            if revisions.len() == MEMBERS_MAX || repository.plugin() != group.repository.plugin() {
+            if revisions.len() == MEMBERS_MAX || repository.plugin() != group.plugin() {
                 return None;
             }
-            let part = Part { repository, ..group.clone() };
-            let grouping = Grouping::stored(registry, &part).await.ok()?;
-            unread.extend(grouping.members());
-            revisions.insert(part.repository, grouping.0.revision);
+            unread.extend(Grouping::of(records, &repository).members());
+            let content =
+                records.sections(repository.as_str()).and_then(|sections| sections.content.as_ref());
+            revisions.insert(repository, content.map(|section| section.revision));
         }
         let settings =
             supplied::state(revisions.iter().map(|(name, revision)| (name.as_str(), revision.as_slice())));

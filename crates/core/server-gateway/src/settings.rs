@@ -1,75 +1,69 @@
-//! Reads the settings that plugins have stored in the registry.
-
-use std::sync::Arc;
+//! Reads the settings of a format's repository: from its record, or from where a plugin that keeps its own has stored them.
 
 use futures::TryStreamExt as _;
 use gossamer_oci::files::FACTS;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName};
 use gossamer_policy::parts::Part;
 use gossamer_registry::{Error, Registry, StoredManifest};
-use gossamer_settings::{MirrorKind, pypi};
+use gossamer_settings::stub::is_stub;
+use gossamer_settings::{Form, Place};
 use serde_json::Value;
 
 /// The size of the largest layer with settings.
 const BYTES_MAX: u64 = 2 << 20;
 
-/// The manifest with the settings of the part's repository, if any are stored.
-pub(crate) async fn manifest(registry: &Registry, part: &Part) -> Result<Option<Arc<StoredManifest>>, Error> {
+/// The settings as the call `/settings` has them. None if there are none, and null if they cannot be read.
+pub async fn of(registry: &Registry, repository: &str, part: Option<&Part>) -> Result<Option<Value>, Error> {
+    let records = registry.records();
+    if let Some(section) = records.sections(repository).and_then(|sections| sections.content.as_ref()) {
+        return Ok(Some(
+            Form::of_content(repository).shown(&section.setting).map_or(Value::Null, Value::Object),
+        ));
+    }
+    match part {
+        Some(part) => kept_by_plugin(registry, part).await,
+        None => Ok(None),
+    }
+}
+
+/// Like [`of`], from the place that the plugin declares. A stub there is one whose record this core has yet to read.
+async fn kept_by_plugin(registry: &Registry, part: &Part) -> Result<Option<Value>, Error> {
     let Some((stored, place)) = part.settings() else { return Ok(None) };
-    match registry.manifest(&stored, &place.tag.clone().into()).await {
-        Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => Ok(None),
-        found => found.map(Some),
+    let found = match registry.manifest(&stored, &place.tag.clone().into()).await {
+        Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => return Ok(None),
+        found => found?,
+    };
+    if is_stub(&found.manifest) {
+        return Ok(Some(Value::Null));
     }
-}
-
-/// The settings in each layer that may have them. Those that cannot be read are null.
-pub(crate) async fn in_layers(
-    registry: &Registry,
-    part: &Part,
-    manifest: &Manifest,
-) -> Result<Vec<Value>, Error> {
-    let Some((stored, place)) = part.settings() else { return Ok(Vec::new()) };
-    let mut layers = manifest.layers().iter();
     let Some(media_type) = &place.layer else {
-        return Ok(layers.map(|layer| in_facts(layer).unwrap_or_default()).collect());
+        return Ok(Some(in_facts(&found.manifest).unwrap_or_default()));
     };
-    match layers.find(|layer| layer.media_type == *media_type) {
-        Some(layer) => Ok(vec![in_blob(registry, &stored, layer).await?]),
-        None => Ok(vec![Value::Object(serde_json::Map::new())]),
-    }
+    Ok(Some(match found.manifest.layers().iter().find(|layer| layer.media_type == *media_type) {
+        Some(layer) => in_blob(registry, &stored, layer).await?,
+        None => Value::Object(serde_json::Map::new()),
+    }))
 }
 
-/// The settings in a manifest of the OCI repository `stored`, as people are to see them. They hold no secret.
-pub async fn shown(registry: &Registry, stored: &RepositoryName, manifest: &Manifest) -> Option<Value> {
-    if let Some(kind) = MirrorKind::of(stored.as_str()) {
-        let text = manifest.annotations().get(&format!("dev.gossamer.{}.properties", kind.plugin()))?;
-        let mut shown = kind.shown(&serde_json::from_str(text).ok()?).into();
-        abridge_keys(&mut shown);
-        return Some(shown);
-    }
-    let rules = manifest.layers().iter().find(|layer| layer.media_type == pypi::RULES_TYPE);
-    let document = pypi::document_layer(manifest);
-    let mut settings = match (rules, document) {
-        (None, None) => return in_facts(manifest.layers().first()?),
-        (None, Some(_)) => pypi::defaults(),
-        (Some(layer), _) => {
-            let rules = in_blob(registry, stored, layer).await.ok()?;
-            pypi::read(rules.as_object()?.clone()).ok()?
-        }
+/// The settings in a manifest that the OCI repository `stored` has had, as people are to see them. They hold no secret.
+pub async fn in_manifest(
+    registry: &Registry,
+    stored: &RepositoryName,
+    found: &StoredManifest,
+) -> Option<Value> {
+    let Some(place) = Place::in_part(stored.as_str()).filter(|place| place.is_meant_by(&found.manifest))
+    else {
+        return in_facts(&found.manifest);
     };
-    if let Some(layer) = document {
-        let document = in_blob(registry, stored, layer).await.ok()?;
-        settings.upstream = Some(document.get("url")?.as_str()?.to_owned());
-    }
-    Some(pypi::shown(&settings).into())
+    let setting = registry.read_document(&place, &found.manifest, &found.content).await.ok()?;
+    let mut shown = place.form.shown(&setting).ok()?.into();
+    abridge_keys(&mut shown);
+    Some(shown)
 }
 
 /// The origin of the repository's upstream with the first part of its path. None unless it has an upstream with a path.
 pub async fn upstream_start(registry: &Registry, part: &Part) -> Result<Option<String>, Error> {
-    let Some(((stored, _), found)) = part.settings().zip(manifest(registry, part).await?) else {
-        return Ok(None);
-    };
-    let settings = shown(registry, &stored, &found.manifest).await.unwrap_or_default();
+    let settings = of(registry, part.repository.as_str(), Some(part)).await?.unwrap_or_default();
     let url = settings.get("upstream").and_then(Value::as_str).unwrap_or_default();
     // The scheme, nothing, the host, and that part.
     let start: Vec<_> = url.trim_end_matches('/').split('/').take(4).collect();
@@ -77,14 +71,14 @@ pub async fn upstream_start(registry: &Registry, part: &Part) -> Result<Option<S
 }
 
 /// OpenPGP keys fill pages. The digest in their place still changes with them.
-fn abridge_keys(settings: &mut Value) {
+pub fn abridge_keys(settings: &mut Value) {
     if let Some(Value::String(keys)) = settings.pointer_mut("/options/gpg_key") {
         *keys = format!("(keys {:.12})", Digest::sha256(keys.as_bytes()).hex());
     }
 }
 
-fn in_facts(layer: &Descriptor) -> Option<Value> {
-    let mut file: Value = serde_json::from_str(layer.annotations.get(FACTS)?).ok()?;
+fn in_facts(manifest: &Manifest) -> Option<Value> {
+    let mut file: Value = serde_json::from_str(manifest.layers().first()?.annotations.get(FACTS)?).ok()?;
     file.get_mut("facts").map(Value::take)
 }
 

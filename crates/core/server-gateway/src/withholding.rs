@@ -127,9 +127,7 @@ impl<'a> Withholding<'a> {
 
 /// The minimum age of the part's repository with its exceptions, if it has one.
 async fn minimum_age(registry: &Registry, part: &Part) -> Result<Option<Settings>, Error> {
-    let Some(stored) = settings::manifest(registry, part).await? else { return Ok(None) };
-    let layers = settings::in_layers(registry, part, &stored.manifest).await?;
-    Ok(minimum_age_in(layers.into_iter().next().unwrap_or_default()))
+    Ok(settings::of(registry, part.repository.as_str(), Some(part)).await?.and_then(minimum_age_in))
 }
 
 /// Settings that cannot be read withhold every version.

@@ -11,15 +11,16 @@ use gossamer_events::{
     Action, ContentKind, Event, EventLog as _, Found, Origin, Sequence, Summary, owner_key,
 };
 use gossamer_node::Chain;
-use gossamer_oci::Manifest;
-use gossamer_registry::Error;
+use gossamer_oci::{Manifest, RepositoryName, media_type};
 use gossamer_registry::management::{HistoryEntry, HistoryOf, HistoryRow, RecordedEvents};
+use gossamer_registry::{Error, StoredManifest};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_base::debug;
 use gossamer_server_delivery::fanout::summarise;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::settings;
 use gossamer_server_resources::resources::Recorder;
+use gossamer_settings::stub::is_stub;
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
@@ -131,10 +132,18 @@ impl Activity {
     async fn entry(&self, event: &Event, summary: Summary) -> Option<HistoryEntry> {
         let Event { repository: stored, tag, digest, .. } = event;
         let is_settings = tag.as_ref().is_some_and(|tag| self.gateway.access.is_settings(stored, tag));
+        // The change of a record stores its own entry.
+        let manifest = if is_settings { payload(event) } else { None };
+        if manifest.as_ref().is_some_and(|found| is_stub(&found.manifest)) {
+            return None;
+        }
         let action = action(event, &summary, is_settings)?;
         // The deletion of a report must not read like that of its package.
         let names_package = summary.kind != ContentKind::Attached || action == "attach";
-        let settings = if is_settings { self.settings(event).await } else { None };
+        let settings = match &manifest {
+            Some(found) => self.settings(stored, found).await,
+            None => None,
+        };
         let state = settings.unwrap_or_else(|| digest.to_string().into());
         let repository = owner_key(stored).to_owned();
         let team =
@@ -164,12 +173,10 @@ impl Activity {
         Some(HistoryEntry { team, repository: Some(repository), item, record })
     }
 
-    async fn settings(&self, event: &Event) -> Option<Value> {
-        let image = "application/vnd.oci.image.manifest.v1+json".parse().ok()?;
-        let manifest = Manifest::parse(&event.payload, Some(&image)).ok()?;
-        let shown: Value = match manifest.annotations().get(RETENTION) {
+    async fn settings(&self, stored: &RepositoryName, found: &StoredManifest) -> Option<Value> {
+        let shown: Value = match found.manifest.annotations().get(RETENTION) {
             Some(text) => serde_json::from_str(text).ok()?,
-            None => settings::shown(&self.gateway.registry, &event.repository, &manifest).await?,
+            None => settings::in_manifest(&self.gateway.registry, stored, found).await?,
         };
         (shown.to_string().len() <= SETTINGS_BYTES_MAX).then_some(shown)
     }
@@ -179,6 +186,13 @@ impl Recorder for Activity {
     fn record_all(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(self.catch_up())
     }
+}
+
+fn payload(event: &Event) -> Option<StoredManifest> {
+    let image = media_type::IMAGE_MANIFEST.parse().ok()?;
+    let parsed =
+        Manifest::parse(&event.payload, None).or_else(|_| Manifest::parse(&event.payload, Some(&image)));
+    Some(StoredManifest { digest: event.digest, content: event.payload.clone(), manifest: parsed.ok()? })
 }
 
 fn action(event: &Event, summary: &Summary, is_settings: bool) -> Option<&'static str> {
@@ -199,7 +213,10 @@ fn action(event: &Event, summary: &Summary, is_settings: bool) -> Option<&'stati
 /// An event does not say what a tag had before, but the previous entry about that tag does.
 fn shown(HistoryRow { record, previous, .. }: &HistoryRow) -> Option<api::ActivityEntry> {
     let mut entry: api::ActivityEntry = serde_json::from_str(record).ok()?;
-    if entry.repository.is_some() && ["change", "configure"].contains(&entry.action.as_str()) {
+    if entry.resource.is_some() {
+        let states = entry.before.iter_mut().chain(&mut entry.after);
+        states.filter_map(|state| state.get_mut("settings")).for_each(settings::abridge_keys);
+    } else if entry.repository.is_some() && ["change", "configure"].contains(&entry.action.as_str()) {
         let previous =
             previous.as_ref().and_then(|text| serde_json::from_str::<api::ActivityEntry>(text).ok());
         entry.before = previous.and_then(|previous| previous.after);

@@ -20,12 +20,12 @@ mod logs;
 mod manual;
 pub mod metrics;
 mod package_login;
+mod records;
 mod revalidate;
 mod seen;
 pub mod token;
 mod unhandled;
 mod upstream_urls;
-mod upstreams;
 pub mod v2;
 
 use std::sync::Arc;
@@ -78,7 +78,7 @@ pub fn routers(state: AppState, subsystems: &Subsystems, are_metrics_public: boo
     let routers = [
         for_users(state.clone(), &subsystems.search, Some(subsystems)).merge(open),
         for_nodes(state.clone())
-            .merge(upstreams::router(&subsystems.resources, &state.v2.registry))
+            .merge(records::router(&subsystems.resources, &state.v2.registry))
             .merge(grants::router(&state.gateway))
             .merge(admin::guards::for_nodes(subsystems.admission.guards())),
         for_cores(state, &subsystems.search),

@@ -18,12 +18,14 @@ mod images;
 mod in_force;
 mod keep;
 mod keys;
+mod members;
 mod migrations;
 mod mirrors;
 mod names;
 mod omissions;
 mod opening;
 mod patterns;
+mod planning;
 mod plugins;
 mod readers;
 mod reading;
@@ -32,8 +34,10 @@ mod repositories;
 mod restoring;
 mod rules;
 mod secrets;
+mod sections;
 mod stamp;
 mod state;
+mod stubs;
 mod teams;
 #[cfg(test)]
 mod tests;
@@ -41,6 +45,7 @@ mod undone;
 mod upgrading;
 mod upstreams;
 mod users;
+mod values;
 mod view;
 mod webhooks;
 mod withdrawals;
@@ -49,8 +54,10 @@ mod writing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use gossamer_events::Sequence;
 use gossamer_guards::Scope;
 use gossamer_node::Chain;
 use gossamer_oci::refusal::Code;
@@ -60,6 +67,7 @@ use gossamer_server_access::access::{Access, Action, AuthzError, Mode, Principal
 use gossamer_server_api::api;
 use gossamer_server_base::tracing::info;
 use gossamer_server_base::warn;
+use gossamer_settings::Place;
 use time::OffsetDateTime;
 use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
@@ -71,7 +79,8 @@ pub use formats::{Client, FormatCall};
 pub use guards::RecordedGuards;
 pub use in_force::InForce;
 use repositories::Rights;
-pub use repositories::repository_of_record;
+pub use repositories::{repository_of_record, sections_of_record};
+pub use sections::Push;
 use state::State;
 pub use state::{Defined, Kind};
 pub use upgrading::{Carried, CarriedLogin};
@@ -82,6 +91,7 @@ pub use writing::PutOptions;
 /// An attempt fails only if a change at another core has succeeded.
 const ATTEMPTS_MAX: usize = 100;
 
+type Edit<'a> = &'a (dyn Fn(&mut Draft<'_>, &Caller<'_>) -> Result<(), Error> + Sync);
 type Formats = Box<dyn Fn() -> BTreeSet<String> + Send + Sync>;
 type WrappingKeys = Box<dyn Fn() -> Vec<secrets::Key> + Send + Sync>;
 
@@ -109,6 +119,8 @@ pub struct Resources {
     changing: Mutex<()>,
     /// A hash takes 19 MiB.
     hashing: Mutex<()>,
+    /// Whether other cores run on the same catalog.
+    has_other_cores: AtomicBool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -154,11 +166,20 @@ struct Request<'a> {
     wanted: &'a [Document],
     /// What it was checked for. It changes nothing if it would now do anything else.
     planned: Option<&'a [api::ResourceChange]>,
+    /// Whom the history and the audit log name. A migration changes no setting, and is in neither.
+    author: Option<&'a Principal>,
+}
+
+/// A change that was made, or only tried.
+struct Committed {
+    report: api::ResourceChanges,
+    /// The sections that it has stored, each with its event.
+    sections: Vec<(Place, Option<Sequence>)>,
 }
 
 impl<'a> Request<'a> {
     fn of(principal: &'a Principal) -> Self {
-        Self { principal, is_dry_run: false, wanted: &[], planned: None }
+        Self { principal, is_dry_run: false, wanted: &[], planned: None, author: Some(principal) }
     }
 }
 
@@ -238,11 +259,13 @@ impl Resources {
             reading: Mutex::default(),
             changing: Mutex::default(),
             hashing: Mutex::default(),
+            has_other_cores: AtomicBool::new(false),
         };
         resources.withdraw_again().await?;
         let wrapping = (resources.wrapping_keys)();
         carried.store(&resources.registry, wrapping, &resources.withdrawals).await?;
-        resources.refresh().await?;
+        resources.reconcile_all().await?;
+        resources.finish_deletions().await?;
         if let Err(error) = resources.add_first_administrator().await {
             warn!(error = %Chain(&error), "Cannot use access.first_password_file, so add a user with `gossamer user create`");
         }
@@ -322,80 +345,88 @@ impl Resources {
     }
 
     /// Makes the edits as one change. When it returns, the change is durable, and in force at this core.
-    async fn change(
-        &self,
-        Request { principal, is_dry_run, wanted, planned }: Request<'_>,
-        edit: &(dyn Fn(&mut Draft<'_>, &Caller<'_>) -> Result<(), Error> + Sync),
-    ) -> Result<api::ResourceChanges, Error> {
+    async fn change(&self, request: Request<'_>, edit: Edit<'_>) -> Result<api::ResourceChanges, Error> {
+        Ok(self.commit(request, edit).await?.report)
+    }
+
+    async fn commit(&self, request: Request<'_>, edit: Edit<'_>) -> Result<Committed, Error> {
         let _alone = self.changing.lock().await;
         for _ in 0..ATTEMPTS_MAX {
-            let state = self.refresh().await?;
-            let principal = self.as_now(principal)?;
-            let is_administrator = self.access.may_everywhere(&principal, Action::Administer).await;
-            let rights =
-                if is_administrator { BTreeMap::new() } else { self.rights_for(&principal, wanted).await };
-            let log_head = self.log_head(wanted).await?;
-            let now = OffsetDateTime::now_utc();
-            let Outcome { state: next, writes, report, ends_this_second, released } = {
-                let role_in = |team: &str| self.access.role_in(&principal, team);
-                let caller = Caller {
-                    name: &principal.name(),
-                    is_administrator,
-                    may_run_code: is_administrator && self.is_proven(&principal),
-                    role_in: &role_in,
-                    rights: &rights,
-                };
-                self.draft(&state, &caller, (now, log_head), edit)?
-            };
-            if planned.is_some_and(|planned| planned != report.changes) {
-                return Err(Error::Conflict(
-                    "somebody has just changed the same resources: try again".to_owned(),
-                ));
-            } else if writes.is_empty() {
-                return Ok(report);
-            } else if is_administrator
-                && next.stale.access
-                && !self.access.would_administer(&principal, Arc::new(next.managed())).await
-            {
-                return Err(Error::Conflict(format!(
-                    "{} would lose the right `administer`: another administrator must make this change",
-                    principal.name()
-                )));
-            }
-            self.refuse_unseen_clean_ups(&state, &next).await?;
-            let [held, needed] = [&*state, &next].map(State::archives);
-            for archive in needed.difference(&held) {
-                if is_dry_run {
-                    self.require_archive(archive).await?;
-                } else {
-                    self.hold_archive(archive, &principal.name()).await?;
-                }
-            }
-            if is_dry_run {
-                return Ok(report);
-            }
-            let shares = next.shares();
-            let history = report
-                .changes
-                .iter()
-                .map(|change| history_entry(change, team_of(change, &shares), &principal, now))
-                .collect();
-            if self
-                .registry
-                .change_resources(ResourceChange { expected: state.version, writes, history })
-                .await?
-            {
-                report.changes.iter().for_each(|change| audit(change, &principal));
-                self.settle_archives(&held, &needed, &principal.name()).await?;
-                // Tokens say in whole seconds when they were issued, and a new one must not count as ended.
-                if ends_this_second {
-                    sleep(Duration::from_secs(1)).await;
-                }
-                self.release_names(&released).await?;
-                return Ok(report);
+            if let Some(committed) = self.attempt(request, edit).await? {
+                return Ok(committed);
             }
         }
         Err(Error::contended())
+    }
+
+    /// None if a change at another core came first.
+    async fn attempt(&self, request: Request<'_>, edit: Edit<'_>) -> Result<Option<Committed>, Error> {
+        let Request { principal, is_dry_run, wanted, planned, author } = request;
+        let state = self.refresh().await?;
+        let principal = self.as_now(principal)?;
+        let is_administrator = self.access.may_everywhere(&principal, Action::Administer).await;
+        let rights =
+            if is_administrator { BTreeMap::new() } else { self.rights_for(&principal, wanted).await };
+        let log_head = self.log_head(wanted).await?;
+        let now = OffsetDateTime::now_utc();
+        let Outcome { state: next, writes, stubs, report, ends_this_second, released } = {
+            let role_in = |team: &str| self.access.role_in(&principal, team);
+            let caller = Caller {
+                name: &principal.name(),
+                is_administrator,
+                may_run_code: is_administrator && self.is_proven(&principal),
+                role_in: &role_in,
+                rights: &rights,
+            };
+            self.draft(&state, &caller, (now, log_head), edit)?
+        };
+        if planned.is_some_and(|planned| planned != report.changes) {
+            return Err(Error::Conflict(
+                "somebody has just changed the same resources: try again".to_owned(),
+            ));
+        } else if writes.is_empty() && stubs.is_empty() {
+            return Ok(Some(Committed { report, sections: Vec::new() }));
+        } else if is_administrator && next.stale.access {
+            self.require_lasting_administrator(&principal, &next).await?;
+        }
+        self.refuse_unseen_clean_ups(&state, &next).await?;
+        let [held, needed] = [&*state, &next].map(State::archives);
+        for archive in needed.difference(&held) {
+            if is_dry_run {
+                self.require_archive(archive).await?;
+            } else {
+                self.hold_archive(archive, &principal.name()).await?;
+            }
+        }
+        if is_dry_run {
+            return Ok(Some(Committed { report, sections: Vec::new() }));
+        }
+        let history = author.map(|author| history_of(&report.changes, [&state, &next], author, now));
+        let change = ResourceChange { expected: state.version, writes, history: history.unwrap_or_default() };
+        let Some(events) = self.registry.change_records(change, &stubs).await? else { return Ok(None) };
+        if let Some(author) = author {
+            report.changes.iter().for_each(|change| audit(change, author));
+        }
+        self.settle_archives(&held, &needed, &principal.name()).await?;
+        // Tokens say in whole seconds when they were issued, and a new one must not count as ended.
+        if ends_this_second {
+            sleep(Duration::from_secs(1)).await;
+        }
+        self.release_names(&released).await?;
+        Ok(Some(Committed {
+            report,
+            sections: stubs.into_iter().map(|stub| stub.place).zip(events).collect(),
+        }))
+    }
+
+    async fn require_lasting_administrator(&self, principal: &Principal, next: &State) -> Result<(), Error> {
+        if self.access.would_administer(principal, Arc::new(next.managed())).await {
+            return Ok(());
+        }
+        Err(Error::Conflict(format!(
+            "{} would lose the right `administer`: another administrator must make this change",
+            principal.name()
+        )))
     }
 
     /// Where a new webhook begins.
@@ -417,7 +448,7 @@ impl Resources {
         state: &State,
         caller: &Caller<'_>,
         (now, log_head): (OffsetDateTime, u64),
-        edit: &(dyn Fn(&mut Draft<'_>, &Caller<'_>) -> Result<(), Error> + Sync),
+        edit: Edit<'_>,
     ) -> Result<Outcome, Error> {
         let files = self.access.files();
         let formats = self.formats();
@@ -435,6 +466,23 @@ fn seconds(at: OffsetDateTime) -> u64 {
 
 fn team_of(change: &api::ResourceChange, shares: &TeamShares) -> Option<String> {
     Kind::ALL.into_iter().find(|kind| kind.word() == change.kind)?.team(&change.name, shares)
+}
+
+fn history_of(
+    changes: &[api::ResourceChange],
+    [before, after]: [&State; 2],
+    author: &Principal,
+    at: OffsetDateTime,
+) -> Vec<HistoryEntry> {
+    let shares = after.shares();
+    let mut entries = Vec::new();
+    for mut change in changes.iter().cloned() {
+        if change.kind == Kind::Repository.word() && after.has_new_section(before, &change.name) {
+            "configure".clone_into(&mut change.action);
+        }
+        entries.push(history_entry(&change, team_of(&change, &shares), author, at));
+    }
+    entries
 }
 
 fn history_entry(

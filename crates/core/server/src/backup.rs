@@ -19,7 +19,7 @@ pub use gossamer_registry::backup::{Recipients, SavedKeys, SavedSecrets, UNVERIF
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
 use gossamer_server_resources::resources::{self, Withdrawals};
-pub use gossamer_server_resources::resources::{RecordedGuards, repository_of_record};
+pub use gossamer_server_resources::resources::{RecordedGuards, repository_of_record, sections_of_record};
 use serde::Serialize;
 
 use crate::layout::Layout;

@@ -7,9 +7,10 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post, put};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
-use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
-use gossamer_settings::calls::{self, Shown};
+use gossamer_sdk::{CoreStep, Precondition};
+use gossamer_settings::Setting;
+use gossamer_settings::calls::{self, Checked, Committed, Shown, Step};
 use serde::Deserialize;
 use serde_json::json;
 use tracing::info;
@@ -86,7 +87,9 @@ pub(super) fn router(format: &str) -> Router<Arc<Shared>> {
 /// The calls that change what the host stores about an upstream.
 pub(super) fn settings_router(format: &str) -> Router<Arc<Shared>> {
     let path = |call| format!("/artifacts/{format}/api/v1/repository/{call}");
-    Router::new().route(&path("settings"), get(settings).put(set)).route(&path("fetched"), delete(purge))
+    Router::new()
+        .route(&path("settings"), get(settings).put(set).post(settle))
+        .route(&path("fetched"), delete(purge))
 }
 
 /// The calls that tell how an upstream is, and stand in for it.
@@ -173,13 +176,14 @@ async fn show(
     has_defaults: bool,
     warnings: Vec<String>,
 ) -> Result<Answer, Failure> {
-    let manifest = settings.revision;
-    let shown = Shown::new(host.shown(settings).await?, manifest, has_defaults.then(Settings::default));
+    let revision = settings.revision;
+    let shown = Shown::new(host.shown(settings).await?, revision, has_defaults.then(Settings::default));
     Ok(Answer(json!(Shown { warnings, ..shown })))
 }
 
 async fn set(
     State(host): Host,
+    CoreStep(step): CoreStep,
     Parameters(call, _): Parameters<calls::Change<Settings>>,
 ) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
@@ -194,10 +198,19 @@ async fn set(
     }
     let options = host.options(&settings);
     host.call_in(&repository, move |format| format.check_options(&options)).await?;
+    if let Some(Step::Check | Step::Prepare) = step {
+        if step == Some(Step::Prepare) {
+            Box::pin(host.record_before_change(&repository, &settings)).await?;
+        }
+        return Ok(Answer(json!(Checked {
+            setting: Setting::Packages(Box::new(settings)),
+            warnings: Vec::new()
+        })));
+    }
     let expected = match call.revision.as_deref() {
-        Some("") => Some(Expected::Absent),
-        Some(revision) => Some(Expected::Manifest(revision.parse().map_err(Error::invalid)?)),
-        None => None,
+        Some("") => Precondition::Nothing,
+        Some(revision) => Precondition::Only(revision.parse().map_err(Error::invalid)?),
+        None => Precondition::Anything,
     };
     if call.dry_run {
         let stored = host.settings(&repository).await?;
@@ -213,6 +226,17 @@ async fn set(
     info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");
     let stored = host.settings(&repository).await?;
     show(&host, stored, call.defaults, host.warnings_of_members(&repository).await).await
+}
+
+async fn settle(
+    State(host): Host,
+    step: CoreStep,
+    Parameters(call, _): Parameters<Committed>,
+) -> Result<Answer, Failure> {
+    step.require_settle().map_err(Failure::Sdk)?;
+    let repository = host.repository(&call.repository)?;
+    host.settings_changed(&repository);
+    Ok(Answer(json!({ "warnings": host.warnings_of_members(&repository).await })))
 }
 
 async fn search(State(host): Host, Parameters(call, _): Parameters<Search>) -> Result<Answer, Failure> {
@@ -282,7 +306,7 @@ async fn delete_repository(
                 settings.upstream = None;
                 settings.includes.clear();
             }
-            host.store_settings(&host.as_plugin, &repository, &settings, Some(Expected::Absent)).await?;
+            host.store_settings(&host.as_plugin, &repository, &settings, Precondition::Nothing).await?;
         }
         return Err(Error::from(error).into());
     }

@@ -26,17 +26,14 @@ pub use super::proxy::{FetchedImport, ImportState};
 pub use super::publish::{PUBLISHED, stated_time};
 use super::requests::{RENDERING_MAX, late};
 pub use super::row::Row;
-use super::settings::{LEASE, has_cache_to_freeze};
+use super::settings::has_cache_to_freeze;
 use super::store::{part, query};
 use super::{Hosting, Shared, answer, api};
 use crate::{Download, Error, File, Format, Lookup, Result};
 
-/// Where a plugin has its packages, its settings and its fetched files, if not where the host would.
+/// How a plugin spells its settings, and where it has its packages and its fetched files.
 pub trait Storage: Send + Sync + 'static {
     fn settings<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Settings>>;
-
-    /// The last segment of the part with the settings.
-    fn settings_part(&self) -> &'static str;
 
     /// The versions of a package that were published here, and deleted.
     fn deleted_versions<'a>(
@@ -224,9 +221,8 @@ impl Proxy {
         self.0.proxy.forget(repository);
     }
 
-    /// Returns once all instances go by the settings that the plugin has just stored.
-    pub async fn settings_changed(&self, repository: &str) {
-        tokio::time::sleep(LEASE).await;
+    /// Forgets what has depended on the settings that were just replaced.
+    pub fn settings_changed(&self, repository: &str) {
         if let Ok(repository) = self.0.repository(repository) {
             self.0.settings_changed(&repository);
         }

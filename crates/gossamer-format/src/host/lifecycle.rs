@@ -11,7 +11,7 @@ use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::lifecycle::{Grouping, Hosted, Item, Newest, Role, Selection};
-use gossamer_sdk::{ClientError, Code, RepositoryName, TagEntry};
+use gossamer_sdk::{ClientError, Code, Precondition, RepositoryName, TagEntry};
 
 use super::Shared;
 use super::row::Stored;
@@ -55,7 +55,10 @@ impl Hosted for Packages {
     async fn is_indexed(&self, source: &Repository, copy: &Repository) -> Result<bool, ApiError> {
         let settings = self.0.settings(source).await.map_err(in_api)?.without_upstream();
         if !settings.options.is_empty() {
-            self.0.store_settings(&self.0.as_plugin, copy, &settings, None).await.map_err(in_api)?;
+            self.0
+                .store_settings(&self.0.as_plugin, copy, &settings, Precondition::Anything)
+                .await
+                .map_err(in_api)?;
         }
         Ok(true)
     }

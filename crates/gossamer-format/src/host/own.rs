@@ -73,7 +73,7 @@ impl Shared {
     /// The part with the files of a package. If that is empty, one that stands for the whole repository.
     pub(super) fn own_part(&self, repository: &Repository, package: &str) -> Result<RepositoryName> {
         match self.storage() {
-            Some(storage) if package.is_empty() => part(repository, storage.settings_part()),
+            Some(_) if package.is_empty() => Ok(super::settings::place(repository)?.part),
             Some(_) => part(repository, package),
             None => Ok(repository.content().clone()),
         }

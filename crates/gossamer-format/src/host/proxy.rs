@@ -123,7 +123,9 @@ pub(super) struct Remote {
 impl Proxy {
     pub(super) fn new(format: &str, client: Client, context: &Context) -> Self {
         Self {
-            client: client.with_silence_max(SILENCE_MAX).asking(context.registry.reader()),
+            client: client
+                .with_silence_max(SILENCE_MAX)
+                .asking(context.registry.reader(), gossamer_sdk::records_epoch),
             health: Health::new(format.to_owned()),
             contacts: Contacts::default(),
             indexes: Arc::new(Flights::new(FLIGHTS_MAX)),

@@ -1,20 +1,22 @@
-//! Checks, reads and stores the settings of a repository.
+//! Checks the settings of a repository, and reads and changes them in its record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gossamer_sdk::RegistryClient;
-use gossamer_sdk::files::calls::{Expected, Naming};
-pub(super) use gossamer_settings::{LEASE, Settings};
-use tokio::time::Instant;
+use gossamer_sdk::{Precondition, RegistryClient};
+pub(super) use gossamer_settings::Settings;
+use gossamer_settings::{Form, Place, Setting};
 
-use super::row::{self, Row};
-use super::store::{Repository, part};
+use super::lease::Lease;
+use super::store::Repository;
 use super::{Hosting, Shared};
-use crate::{Description, Error, Facts, File, Kind, Result, rules};
+use crate::{Description, Error, File, Kind, Result, rules};
 
-/// The part, and its one file.
-const NAME: &str = "settings";
+/// In the cache.
+struct Leased {
+    lease: Lease,
+    settings: Arc<Settings>,
+}
 
 impl File {
     /// Whether a fetched file is asked for again.
@@ -102,34 +104,37 @@ impl Shared {
         if let Some(storage) = self.storage() {
             return storage.settings(repository.as_str()).await;
         }
-        let Some(listed) = self.as_plugin.file(&part(repository, NAME)?, Naming::Sha256, NAME).await? else {
+        let Some(section) = self.as_plugin.record(repository.as_str()).await?.sections.content else {
             return Ok(Settings::default());
         };
-        let settings = Row::read(&listed)?.and_then(|row| row.file.facts.parse::<Settings>().ok());
-        let unreadable =
-            || Error::internal("cannot read the repository's settings; upgrade the plugin, or PUT new ones");
-        Ok(Settings { revision: Some(listed.manifest), ..settings.ok_or_else(unreadable)? })
+        let unreadable = |reason| {
+            Error::internal(format!("cannot read the repository's settings, so PUT new ones: {reason}"))
+        };
+        Ok(Settings {
+            revision: Some(section.revision),
+            ..section.setting.packages().map_err(unreadable)?.clone()
+        })
     }
 
     /// The repositories that may have settings.
     pub(super) async fn with_settings(&self) -> Result<Vec<Repository>> {
-        let ending = format!("/{}", self.storage().map_or(NAME, |storage| storage.settings_part()));
         let parts = self.as_plugin.repositories(&format!("artifacts/{}/", self.name)).await?;
-        let names = parts.iter().filter_map(|part| part.as_str().strip_suffix(&ending));
-        Ok(names.filter_map(|name| self.repository(name).ok()).collect())
+        let places = parts
+            .iter()
+            .filter_map(|part| Place::in_part(part.as_str()))
+            .filter(|place| place.form != Form::CleanUp);
+        Ok(places.filter_map(|place| self.repository(place.repository.as_str()).ok()).collect())
     }
 
     pub(super) async fn leased_settings(&self, repository: &Repository) -> Result<Arc<Settings>> {
-        let (now, known) = (Instant::now(), self.cache.get::<(Instant, Arc<Settings>)>(repository.as_str()));
-        if let Some(known) = known.filter(|known| now < known.0) {
-            return Ok(known.1.clone());
+        if let Some(known) = self.cache.get::<Leased>(repository.as_str()).filter(|known| known.lease.holds())
+        {
+            return Ok(Arc::clone(&known.settings));
         }
+        let lease = Lease::take();
         let settings = Arc::new(self.settings(repository).await?);
-        self.cache.put(
-            repository.as_str(),
-            serde_json::to_vec(&*settings)?.len(),
-            (now + LEASE, settings.clone()),
-        );
+        let bytes = serde_json::to_vec(&*settings)?.len();
+        self.cache.put(repository.as_str(), bytes, Leased { lease, settings: Arc::clone(&settings) });
         Ok(settings)
     }
 
@@ -149,12 +154,11 @@ impl Shared {
             settings.relisted.append(&mut withdrawn);
         }
         let settings = Settings { frozen: true, offline: false, ..settings };
-        self.store_settings(&self.as_plugin, snapshot, &settings, None).await
+        self.store_settings(&self.as_plugin, snapshot, &settings, Precondition::Anything).await
     }
 
     pub(super) async fn delete_settings(&self, repository: &Repository) -> Result<()> {
-        self.context.registry.delete_repository(&part(repository, NAME)?).await?;
-        tokio::time::sleep(LEASE).await;
+        self.context.registry.delete_repository(&place(repository)?.part).await?;
         Ok(())
     }
 
@@ -163,37 +167,15 @@ impl Shared {
         registry: &RegistryClient,
         repository: &Repository,
         settings: &Settings,
-        expected: Option<Expected>,
+        expected: Precondition,
     ) -> Result<()> {
-        self.commit_settings(registry, repository, settings, expected).await?;
-        tokio::time::sleep(LEASE).await;
-        Ok(())
+        let setting = Setting::Packages(Box::new(settings.clone()));
+        let stored = registry.put_setting(&place(repository)?, &setting, expected).await?;
+        stored.map(drop).ok_or_else(|| Error::conflict("the settings were changed at the same time"))
     }
+}
 
-    /// This instance goes by them at once, and the others within the [`LEASE`].
-    pub(super) async fn commit_settings(
-        &self,
-        registry: &RegistryClient,
-        repository: &Repository,
-        settings: &Settings,
-        expected: Option<Expected>,
-    ) -> Result<()> {
-        let file = File { facts: Facts::new(settings)?, kind: Kind::Mutable, ..File::new(NAME, "", "") };
-        let mut put = row::put(&row::of_content(file, b""))?;
-        put.expected = expected;
-        match gossamer_sdk::without_quota(
-            registry.commit_files(&part(repository, NAME)?, &self.commit(NAME)?.with(put)),
-        )
-        .await
-        {
-            Err(error) if error.unmet().is_some() => {
-                Err(Error::conflict("the settings were changed at the same time"))
-            }
-            result => {
-                result?;
-                self.cache.remove::<(Instant, Arc<Settings>)>(repository.as_str());
-                Ok(())
-            }
-        }
-    }
+pub(super) fn place(repository: &Repository) -> Result<Place> {
+    Place::of_content(repository.as_str())
+        .ok_or_else(|| Error::invalid(format!("the name {repository} is too long to have settings")))
 }

@@ -43,7 +43,7 @@ impl Shared {
     /// Forgets what has depended on a repository's settings, and examines it again.
     pub(super) fn settings_changed(self: &Arc<Self>, repository: &Repository) {
         self.proxy.forget(repository.as_str());
-        self.forget_groups();
+
         let this = Arc::clone(self);
         let repository = repository.clone();
         self.context.spawn(Delegation::default().scope(async move {

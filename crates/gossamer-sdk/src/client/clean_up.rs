@@ -4,9 +4,7 @@ use std::collections::HashMap;
 
 use axum::body::Body;
 use gossamer_keep::Ages;
-use gossamer_keep::calls::{
-    AGES_PATH, AgesPage, CLEAN_UP_HEADER, INHERITED_PATH, Inherited, NO_CONTENT_HEADER, STATUS_PATH, Status,
-};
+use gossamer_keep::calls::{AGES_PATH, AgesPage, CLEAN_UP_HEADER, NO_CONTENT_HEADER, STATUS_PATH, Status};
 use gossamer_oci::{Digest, RepositoryName};
 use http::request::Builder;
 use http::{HeaderMap, HeaderValue, Request};
@@ -70,11 +68,6 @@ impl RegistryClient {
     /// None from the registry of a test.
     pub(crate) async fn clean_up_status(&self, part: &RepositoryName) -> Result<Option<Status>, ClientError> {
         self.of_clean_up(&format!("{STATUS_PATH}{part}")).await
-    }
-
-    /// The rule of a pattern or a team.
-    pub(crate) async fn inherited_rule(&self, repository: &str) -> Result<Option<Inherited>, ClientError> {
-        Ok(self.of_clean_up(&format!("{INHERITED_PATH}{repository}")).await?.flatten())
     }
 
     async fn of_clean_up<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, ClientError> {

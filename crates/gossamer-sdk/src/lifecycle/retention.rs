@@ -1,11 +1,11 @@
-//! Deletes the versions that a repository's rule does not keep, and stores that rule.
+//! Deletes the versions that a repository's rule does not keep, and has the core store that rule.
 
 use std::collections::BTreeSet;
 
 use futures::{StreamExt as _, stream};
 use gossamer_keep::Contents;
 use gossamer_keep::calls::Inherited;
-use serde::{Deserialize, Serialize};
+use gossamer_settings::{Place, Sections, Setting};
 use serde_json::{Value, json};
 use tracing::info;
 
@@ -13,25 +13,11 @@ use super::{AnyLifecycle, Grouping, Item, KeepRule, is_marked_as_snapshot, last,
 use crate::beskar::ApiError;
 use crate::client::clean_up::undoable;
 use crate::layout::{AnyRepository, Layout, Repository};
-use crate::{Document, Precondition, RegistryClient};
+use crate::{Precondition, RegistryClient};
 
 pub(super) const PART: &str = "gossamer.retention";
-const SETTING: Document =
-    Document::new("retention", "application/vnd.gossamer.retention.v1+json", "dev.gossamer.retention")
-        .requiring("delete", &[""]);
 
 const DELETES_AT_ONCE: usize = 16;
-
-/// An object with one key.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Setting {
-    /// 0 for all.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    keep_versions: Option<u32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    keep: Option<KeepRule>,
-}
 
 /// What a repository keeps: by its own rule, or else by that of a pattern or its team.
 #[doc(hidden)]
@@ -39,28 +25,26 @@ pub async fn keep_rule<L: Layout>(
     registry: &RegistryClient,
     repository: &Repository<L>,
 ) -> Result<KeepRule, ApiError> {
-    let rule = stored_rule(registry, &repository.erase()).await?;
+    let record = registry.record(repository.as_str()).await?;
+    let rule = own_rule(repository.as_str(), &record.sections)?;
     if rule != KeepRule::default() {
         return Ok(rule);
     }
-    Ok(registry.inherited_rule(repository.as_str()).await?.map_or(rule, |inherited| inherited.keep))
+    Ok(record.inherited.map_or(rule, |inherited| inherited.keep))
 }
 
-async fn stored_rule(registry: &RegistryClient, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
-    let Ok(part) = repository.part(PART) else { return Ok(KeepRule::default()) };
-    match SETTING.read(registry, &part).await? {
-        None => Ok(KeepRule::default()),
-        Some((_, Setting { keep_versions: Some(count), keep: None })) => Ok(KeepRule::of_count(count)),
-        Some((_, Setting { keep_versions: None, keep: Some(rule) })) if rule.check(false).is_ok() => Ok(rule),
-        Some(_) => Err(ApiError::FailedPrecondition(format!(
-            "the stored clean-up of {repository} is invalid: set it again with `gossamer repo keep`"
-        ))),
-    }
+fn own_rule(repository: &str, sections: &Sections) -> Result<KeepRule, ApiError> {
+    let Some(section) = &sections.clean_up else { return Ok(KeepRule::default()) };
+    section.setting.keep().cloned().map_err(|reason| {
+        ApiError::FailedPrecondition(format!(
+            "the stored clean-up of {repository} cannot be read, so set it again with `gossamer repo keep`: {reason}"
+        ))
+    })
 }
 
 impl AnyLifecycle {
     pub(super) async fn own_rule(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
-        stored_rule(&self.context.registry, repository).await
+        own_rule(repository.as_str(), &self.context.registry.record(repository.as_str()).await?.sections)
     }
 
     /// The rule that applies beside this one of its own, if it applies at all.
@@ -72,7 +56,7 @@ impl AnyLifecycle {
         if *own != KeepRule::default() {
             return Ok(None);
         }
-        let Some(inherited) = self.context.registry.inherited_rule(repository.as_str()).await? else {
+        let Some(inherited) = self.context.registry.record(repository.as_str()).await?.inherited else {
             return Ok(None);
         };
         match self.require_applicable(repository, &inherited.keep).await {
@@ -83,7 +67,11 @@ impl AnyLifecycle {
     }
 
     async fn rule(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
-        let own = self.own_rule(repository).await?;
+        let record = self.context.registry.record(repository.as_str()).await?;
+        let own = own_rule(repository.as_str(), &record.sections)?;
+        if record.inherited.is_none() {
+            return Ok(own);
+        }
         Ok(self.inherited(repository, &own).await?.map_or(own, |inherited| inherited.keep))
     }
 
@@ -150,8 +138,9 @@ impl AnyLifecycle {
         is_dry_run: bool,
     ) -> Result<Vec<Item>, ApiError> {
         rule.check(false).map_err(ApiError::InvalidArgument)?;
-        let registry = &self.context.registry;
-        let part = repository.part(PART)?;
+        let place = Place::of_clean_up(repository.as_str()).ok_or_else(|| {
+            ApiError::InvalidArgument(format!("the name {repository} is too long to have a clean-up"))
+        })?;
         // A stored rule keeps its meaning.
         if rule.has_time()
             && rule.only.is_none()
@@ -177,16 +166,39 @@ impl AnyLifecycle {
         if !is_dry_run {
             // Applying an inherited rule leaves no setting in each repository.
             if inherited.is_none() || !self.own_rule(repository).await.is_ok_and(|own| own == *rule) {
-                let keep_versions = rule.as_count();
-                let setting = Setting { keep_versions, keep: keep_versions.is_none().then(|| rule.clone()) };
-                SETTING.write(registry, &part, &setting, Precondition::Anything).await?;
+                self.context
+                    .registry
+                    .put_setting(&place, &Setting::Keep(rule.clone()), Precondition::Anything)
+                    .await?;
             }
-            self.delete(repository, &surplus).await?;
-            if applied.has_time() {
-                self.changed(repository.as_str());
-            }
+            self.begin(repository, applied, &surplus).await?;
         }
         Ok(surplus)
+    }
+
+    /// Applies the rule that a core has just stored for a user.
+    pub(super) async fn apply_stored(&self, repository: &AnyRepository) -> Result<(), ApiError> {
+        let rule = self.rule(repository).await?;
+        let surplus = self.surplus(repository, &rule).await?;
+        // Whoever has changed it since applies theirs.
+        if self.rule(repository).await? != rule {
+            return Ok(());
+        }
+        self.begin(repository, &rule, &surplus).await
+    }
+
+    /// Deletes what a new rule does not keep now, and sees to what it will not keep later.
+    async fn begin(
+        &self,
+        repository: &AnyRepository,
+        rule: &KeepRule,
+        surplus: &[Item],
+    ) -> Result<(), ApiError> {
+        self.delete(repository, surplus).await?;
+        if rule.has_time() {
+            self.changed(repository.as_str());
+        }
+        Ok(())
     }
 
     async fn surplus(&self, repository: &AnyRepository, rule: &KeepRule) -> Result<Vec<Item>, ApiError> {

@@ -1,4 +1,4 @@
-//! The calls `/settings` and `/try-upstream` of yum, ostree and mirror, which store Beskar's properties.
+//! The calls `/settings` and `/try-upstream` of yum, ostree and mirror, whose records have Beskar's properties.
 
 use std::sync::Arc;
 
@@ -6,22 +6,23 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::{get, post};
 pub use gossamer_settings::MirrorKind;
-use gossamer_settings::calls::{self, Change, Query, Shown};
-use gossamer_settings::{Invalid, Settings};
+use gossamer_settings::calls::{self, Change, Checked, Committed, Query, Shown, Step};
+use gossamer_settings::{Invalid, Place, Setting, Settings};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::beskar::{Answer, ApiError, Parameters};
+use crate::document::FORMAT;
 use crate::layout::{Layout, Repository};
-use crate::{Digest, PluginError, Precondition};
+use crate::{CoreStep, Digest, DocumentError, PluginError, Position, Precondition, RegistryClient, Sequence};
 
 /// What is particular to the settings of one of these plugins.
 pub trait MirrorSettings<L: Layout>: Send + Sync + 'static {
     type Properties: Default + Serialize + DeserializeOwned + Send + Sync;
     const KIND: MirrorKind;
 
-    /// The stored properties, with their manifest. What Beskar has stored may have none.
+    /// The stored properties, with their revision. What Beskar has stored may have none.
     fn read(
         &self,
         repository: &Repository<L>,
@@ -35,13 +36,33 @@ pub trait MirrorSettings<L: Layout>: Send + Sync + 'static {
         new: &Self::Properties,
     ) -> impl Future<Output = Result<(), ApiError>> + Send;
 
-    /// Returns the manifest once the properties are in effect.
+    fn registry(&self) -> &RegistryClient;
+
+    /// Returns once the properties are in effect whose change has caused this event.
+    fn settle(
+        &self,
+        repository: &Repository<L>,
+        event: Option<Position>,
+    ) -> impl Future<Output = Result<(), ApiError>> + Send;
+
+    /// Returns their revision once the properties are in effect.
     fn save(
         &self,
         repository: &Repository<L>,
         properties: &Self::Properties,
         expected: Precondition,
-    ) -> impl Future<Output = Result<Digest, ApiError>> + Send;
+    ) -> impl Future<Output = Result<Digest, ApiError>> + Send {
+        async move {
+            let place = Place::of_content(repository.as_str())
+                .ok_or_else(|| ApiError::NotFound(repository.to_string()))?;
+            let stored =
+                self.registry().put_setting(&place, &Setting::Mirror(json!(properties)), expected).await?;
+            let stored = stored
+                .ok_or_else(|| ApiError::Aborted("the repository was changed at the same time".to_owned()))?;
+            self.settle(repository, stored.event).await?;
+            Ok(stored.manifest)
+        }
+    }
 
     /// Says why the upstream at this HTTP URL fails the probe, if it does.
     fn probe(
@@ -65,10 +86,23 @@ pub enum Probe<'a> {
     Request,
 }
 
+/// The properties in a repository's record, with their revision. None if they were never set.
+pub async fn read<T: DeserializeOwned>(
+    registry: &RegistryClient,
+    repository: &str,
+) -> Result<Option<(Digest, T)>, DocumentError> {
+    let Some(section) = registry.record(repository).await?.sections.content else { return Ok(None) };
+    let unreadable = |reason: String| DocumentError::Unreadable { manifest: section.revision, reason };
+    let properties = section.setting.properties().map_err(|reason| unreadable(reason.to_owned()))?;
+    let parsed =
+        FORMAT.from_json(properties.to_string().as_bytes()).map_err(|error| unreadable(error.to_string()))?;
+    Ok(Some((section.revision, parsed)))
+}
+
 /// The routes, below `/artifacts/PLUGIN/api/v1`.
 pub fn router<L: Layout, P: MirrorSettings<L>>() -> Router<Arc<P>> {
     Router::new()
-        .route("/repository/settings", get(show::<L, P>).put(change::<L, P>))
+        .route("/repository/settings", get(show::<L, P>).put(change::<L, P>).post(settle::<L, P>))
         .route("/repository/try-upstream", post(try_upstream::<L, P>))
 }
 
@@ -83,6 +117,7 @@ async fn show<L: Layout, P: MirrorSettings<L>>(
 
 async fn change<L: Layout, P: MirrorSettings<L>>(
     State(plugin): State<Arc<P>>,
+    CoreStep(step): CoreStep,
     Parameters(change, _): Parameters<Change>,
 ) -> Result<Answer, ApiError> {
     let repository = Repository::from_parameter(Some(&change.repository))?;
@@ -113,6 +148,10 @@ async fn change<L: Layout, P: MirrorSettings<L>>(
             return Err(ApiError::InvalidArgument(refusal));
         }
     }
+    let warnings = warnings(P::KIND, repository.as_str(), &P::KIND.read(&json!(old)), &settings);
+    if let Some(Step::Check | Step::Prepare) = step {
+        return Ok(Answer(json!(Checked { setting: Setting::Mirror(json!(new)), warnings })));
+    }
     if !change.dry_run {
         let expected = if is_unreadable {
             Precondition::Anything
@@ -121,9 +160,21 @@ async fn change<L: Layout, P: MirrorSettings<L>>(
         };
         manifest = Some(plugin.save(&repository, &new, expected).await?);
     }
-    let warnings = warnings(P::KIND, repository.as_str(), &P::KIND.read(&json!(old)), &settings);
     let shown = Shown::new(P::KIND.shown(&json!(new)), manifest, change.defaults.then(|| P::KIND.defaults()));
     Ok(Answer(json!(Shown { warnings, ..shown })))
+}
+
+async fn settle<L: Layout, P: MirrorSettings<L>>(
+    State(plugin): State<Arc<P>>,
+    step: CoreStep,
+    Parameters(Committed { repository, event }, _): Parameters<Committed>,
+) -> Result<Answer, ApiError> {
+    step.require_settle()?;
+    let event = event.and_then(|(log, sequence)| {
+        Some(Position { log: log.parse().ok()?, sequence: Sequence::new(sequence) })
+    });
+    plugin.settle(&Repository::from_parameter(Some(&repository))?, event).await?;
+    Ok(Answer(json!({})))
 }
 
 async fn try_upstream<L: Layout, P: MirrorSettings<L>>(

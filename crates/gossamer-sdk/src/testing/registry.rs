@@ -1,6 +1,7 @@
 //! A registry in memory, for tests: it stores what is pushed and sends a plugin every event, as a core would.
 
 mod files;
+mod records;
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -17,6 +18,8 @@ use axum::{Json, Router};
 use bytes::Bytes;
 use gossamer_events::{Action, Event, Occasion, Origin, Sequence};
 use gossamer_oci::{Descriptor, Digest, Manifest, MediaType, Tag, media_type};
+use gossamer_settings::Setting;
+use gossamer_settings::calls::{GROUPS_PATH, RECORD_PATH};
 use gossamer_wire::contents::{self, CONTENTS_PATH, TAGGED_MAX, Tagged};
 use serde_json::json;
 use time::OffsetDateTime;
@@ -48,6 +51,8 @@ struct Contents {
     manifests: BTreeMap<(String, String), Bytes>,
     sequence: u64,
     listed: files::Listed,
+    /// By the digests of their stubs.
+    settings: BTreeMap<Digest, Setting>,
 }
 
 // === impl Registry ===
@@ -59,6 +64,8 @@ impl Registry {
             .route("/v2/{*path}", any(answer))
             .route(&format!("{CONTENTS_PATH}{{*repository}}"), any(whole))
             .route(&format!("{}{{*repository}}", gossamer_oci::files::PATH), any(files::answer))
+            .route(&format!("{RECORD_PATH}{{*repository}}"), any(records::record))
+            .route(GROUPS_PATH, any(records::groups))
             .with_state(self.clone())
     }
 
@@ -138,7 +145,12 @@ impl Registry {
                 let by_digest = || contents.at(repository, reference).map(|(_, manifest)| manifest);
                 match contents.manifests.get(&key).cloned().or_else(by_digest) {
                     Some(manifest) => {
-                        ([(CONTENT_TYPE, media_type::IMAGE_MANIFEST)], manifest).into_response()
+                        let own = parsed(&manifest).map(|parsed| parsed.media_type().to_string());
+                        (
+                            [(CONTENT_TYPE, own.unwrap_or_else(|| media_type::IMAGE_MANIFEST.to_owned()))],
+                            manifest,
+                        )
+                            .into_response()
                     }
                     None => StatusCode::NOT_FOUND.into_response(),
                 }
@@ -148,6 +160,7 @@ impl Registry {
                 let Ok(manifest) = to_bytes(request.into_body(), CONTENT_BYTES_MAX).await else {
                     return StatusCode::BAD_REQUEST.into_response();
                 };
+                let manifest = self.contents().stub_of(&key, &manifest).unwrap_or(manifest);
                 {
                     let mut contents = self.contents();
                     if !holds(&headers, contents.manifests.get(&key)) {

@@ -5,6 +5,7 @@ mod encrypted;
 mod formats;
 mod key;
 mod order;
+mod records;
 pub(super) mod repair;
 mod repository;
 mod resources;

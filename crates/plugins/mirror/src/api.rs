@@ -10,13 +10,13 @@ use gossamer_sdk::beskar::{Answer, ApiError, Parameters, logs, required, swagger
 use gossamer_sdk::files::File;
 use gossamer_sdk::sync::Synchroniser as _;
 use gossamer_sdk::sync::settings::{MirrorKind, MirrorSettings, Probe};
-use gossamer_sdk::{Digest, PluginError, Precondition};
+use gossamer_sdk::{Digest, PluginError, Position, Precondition, RegistryClient};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::entry::{Details, Record};
 use crate::plugin::{Format, Mirror, Repository};
-use crate::settings::{Change, Config, Properties, SETTINGS, sources};
+use crate::settings::{self, Change, Config, Properties, sources};
 use crate::sync::Plan;
 
 /// The parameters of all calls. Handlers reject missing ones that they need.
@@ -70,7 +70,7 @@ impl Fields {
 impl Mirror {
     /// The properties, and what their tag must point at for them to be replaced. Pushing creates a repository, too.
     async fn properties(&self, repository: &Repository) -> Result<(Properties, Precondition), ApiError> {
-        match SETTINGS.read(&self.files.context().registry, repository.metadata()).await? {
+        match settings::stored(&self.files.context().registry, repository.as_str()).await? {
             Some((manifest, properties)) => Ok((properties, Precondition::Only(manifest))),
             None if self.files.has_files(repository).await? => {
                 Ok((Properties::default(), Precondition::Nothing))
@@ -102,7 +102,7 @@ impl MirrorSettings<Format> for Mirror {
     const KIND: MirrorKind = MirrorKind::Tree;
 
     async fn read(&self, repository: &Repository) -> Result<(Option<Digest>, Properties), ApiError> {
-        let stored = SETTINGS.read(&self.files.context().registry, repository.metadata()).await?;
+        let stored = settings::stored(&self.files.context().registry, repository.as_str()).await?;
         let (manifest, properties) = stored.unzip();
         Ok((manifest, properties.unwrap_or_default()))
     }
@@ -123,17 +123,12 @@ impl MirrorSettings<Format> for Mirror {
         Ok(())
     }
 
-    async fn save(
-        &self,
-        repository: &Repository,
-        properties: &Properties,
-        expected: Precondition,
-    ) -> Result<Digest, ApiError> {
-        let registry = &self.files.context().registry;
-        let written = SETTINGS.write(registry, repository.metadata(), properties, expected).await?;
-        let manifest = written.manifest;
-        self.files.until_handled(repository, written).await?;
-        Ok(manifest)
+    fn registry(&self) -> &RegistryClient {
+        &self.files.context().registry
+    }
+
+    async fn settle(&self, repository: &Repository, event: Option<Position>) -> Result<(), ApiError> {
+        self.files.until_event_handled(repository, event).await
     }
 
     async fn probe(
@@ -224,7 +219,7 @@ async fn status(State(plugin): Plugin, Parameters(fields, _): Request) -> Result
 /// For the console, which asks about every repository.
 async fn last_sync(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
-    let stored = SETTINGS.read::<Properties>(&plugin.files.context().registry, repository.metadata()).await?;
+    let stored = settings::stored(&plugin.files.context().registry, repository.as_str()).await?;
     if !stored.is_some_and(|(_, properties)| properties.mirror) {
         return Ok(Answer(json!({ "sync_status": null })));
     }

@@ -68,7 +68,7 @@ impl Mirror {
     pub(crate) async fn start_with(context: Context, client: Client) -> Result<Self, PluginError> {
         let files = Files::start(&context).await?;
         context.database.migrate(SCHEMA).await?;
-        let client = client.asking(context.registry.reader());
+        let client = client.asking(context.registry.reader(), gossamer_sdk::records_epoch);
         let scheduler = Scheduler::start(&context, Syncs::new(files.clone(), client)).await?;
         Ok(Self { lifecycle: Lifecycle::start(&context, Trees(files.clone())), files, scheduler })
     }

@@ -2,14 +2,19 @@
 
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::layout::FileName;
-use gossamer_sdk::{Document, matches_pattern, sync};
+use gossamer_sdk::{Digest, DocumentError, RegistryClient, matches_pattern, sync};
 use serde::{Deserialize, Deserializer, Serialize};
 use url::Url;
 
+/// The type of the stub of the properties.
 pub(crate) const SETTINGS_TYPE: &str = "application/vnd.gossamer.mirror.properties.v1+json";
-pub(crate) const SETTINGS: Document =
-    Document::new("properties", SETTINGS_TYPE, "dev.gossamer.mirror.properties")
-        .requiring(sync::RIGHTS, &["/files"]);
+/// The properties with their revision. None if they were never set.
+pub(crate) async fn stored(
+    registry: &RegistryClient,
+    repository: &str,
+) -> Result<Option<(Digest, Properties)>, DocumentError> {
+    sync::settings::read(registry, repository).await
+}
 
 const CONFIGS_MAX: usize = 64;
 

@@ -17,7 +17,7 @@ use tracing::info;
 use crate::entry::index_level;
 use crate::pass::{Pass, Run};
 use crate::plugin::{Format, Repository};
-use crate::settings::{Properties, SETTINGS, Source, sources};
+use crate::settings::{self, Properties, Source, sources};
 
 /// The pauses before the passes after the first, in seconds. An update of the upstream takes time.
 const PAUSES: [u64; 5] = [0, 1, 1, 2, 4];
@@ -52,7 +52,7 @@ impl Syncs {
     }
 
     async fn properties(&self, repository: &Repository) -> Result<Option<(Digest, Properties)>, ApiError> {
-        let found = SETTINGS.read::<Properties>(&self.context().registry, repository.metadata()).await?;
+        let found = settings::stored(&self.context().registry, repository.as_str()).await?;
         Ok(found.filter(|(_, properties)| properties.mirror))
     }
 

@@ -9,13 +9,13 @@ use axum::routing::{get, post};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters, required, swagger};
 use gossamer_sdk::sync::check_interval;
 use gossamer_sdk::sync::settings::{MirrorKind, MirrorSettings, Probe};
-use gossamer_sdk::{Digest, PluginError, Precondition};
+use gossamer_sdk::{Digest, PluginError, Position, Precondition, RegistryClient};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use crate::format::{Format, Repository};
-use crate::settings::{Properties, Remote, Request, SETTINGS};
+use crate::settings::{self, Properties, Remote, Request};
 use crate::state::Ostree;
 use crate::store::Store;
 use crate::summaries::{SUMMARY, Summaries};
@@ -77,19 +77,6 @@ impl Ostree {
         Store::new(&self.files, repository)
     }
 
-    async fn write(
-        &self,
-        repository: &Repository,
-        properties: &Properties,
-        precondition: Precondition,
-    ) -> Result<Digest, ApiError> {
-        let registry = &self.files.context().registry;
-        let written = SETTINGS.write(registry, repository.metadata(), properties, precondition).await?;
-        let manifest = written.manifest;
-        self.files.until_handled(repository, written).await?;
-        Ok(manifest)
-    }
-
     async fn change(
         &self,
         repository: &Repository,
@@ -97,7 +84,7 @@ impl Ostree {
     ) -> Result<Answer, ApiError> {
         let (mut properties, precondition) = self.store(repository).properties().await?;
         change(&mut properties)?;
-        self.write(repository, &properties, precondition).await.map(drop).map(done)
+        self.save(repository, &properties, precondition).await.map(drop).map(done)
     }
 
     async fn refs(&self, repository: &Repository) -> Result<Value, ApiError> {
@@ -147,21 +134,12 @@ impl MirrorSettings<Format> for Ostree {
         check_interval(sync.sync_every_seconds.unwrap_or_default())
     }
 
-    async fn save(
-        &self,
-        repository: &Repository,
-        properties: &Properties,
-        expected: Precondition,
-    ) -> Result<Digest, ApiError> {
-        let store = self.store(repository);
-        let is_new = matches!(store.properties().await, Err(ApiError::NotFound(_)));
-        let manifest = self.write(repository, properties, expected).await?;
-        // Clients need a config and a summary. A schedule has begun a sync by now, which brings the upstream's.
-        let is_scheduled = properties.sync.as_ref().is_some_and(|sync| sync.sync_every_seconds > Some(0));
-        if is_new && !is_scheduled {
-            push::summarise(&self.publisher, &store).await?;
-        }
-        Ok(manifest)
+    fn registry(&self) -> &RegistryClient {
+        &self.files.context().registry
+    }
+
+    async fn settle(&self, repository: &Repository, event: Option<Position>) -> Result<(), ApiError> {
+        self.files.until_event_handled(repository, event).await
     }
 
     async fn probe(
@@ -199,7 +177,7 @@ async fn create(
         ));
     }
     match plugin.store(&repository).properties().await {
-        Err(ApiError::NotFound(_)) => plugin.write(&repository, &properties, Precondition::Nothing).await?,
+        Err(ApiError::NotFound(_)) => plugin.save(&repository, &properties, Precondition::Nothing).await?,
         Err(error) => return Err(error),
         Ok(_) => return Err(ApiError::AlreadyExists(repository.to_string())),
     };
@@ -314,7 +292,7 @@ async fn sync(
         }
     };
     remote.url().and_then(|_| remote.keys()).map_err(ApiError::InvalidArgument)?;
-    plugin.write(&repository, &properties, precondition).await?;
+    plugin.save(&repository, &properties, precondition).await?;
     let is_scheduled = request.sync_every_seconds.is_some_and(|every| every > 0);
     match plugin.scheduler.begin(&repository, (remote, request)).await {
         Err(ApiError::Aborted(_)) if is_scheduled => {} // the new schedule has begun it
@@ -329,7 +307,7 @@ async fn last_sync(
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
     let repository = fields.repository()?;
-    let stored = SETTINGS.read::<Properties>(&plugin.files.context().registry, repository.metadata()).await?;
+    let stored = settings::stored(&plugin.files.context().registry, repository.as_str()).await?;
     let Some((_, properties)) = stored else { return Ok(Answer(json!({ "sync_status": null }))) };
     let status = plugin.scheduler.status(&repository).await?;
     // The remote of a single sync is not stored.

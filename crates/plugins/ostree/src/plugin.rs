@@ -29,7 +29,7 @@ impl Ostree {
     ) -> Result<Self, PluginError> {
         let files = Files::start(&context).await?;
         let publisher = Arc::new(Publisher::new(signer));
-        let client = client.asking(context.registry.reader());
+        let client = client.asking(context.registry.reader(), gossamer_sdk::records_epoch);
         let scheduler =
             Scheduler::start(&context, Pulls::new(files.clone(), Arc::clone(&publisher), client)).await?;
         let lifecycle =

@@ -16,7 +16,7 @@ use crate::keys::Trusted;
 use crate::mirror::Mirror;
 use crate::plan::Origin;
 use crate::publish::{Publisher, Update};
-use crate::settings::{Properties, Remote, Request, SETTINGS};
+use crate::settings::{self, Remote, Request};
 use crate::store::Store;
 use crate::summaries::{INDEX, Summaries};
 use crate::summary::Summary;
@@ -62,8 +62,7 @@ impl Synchroniser for Pulls {
             .requiring(sync::RIGHTS, &["/file"]);
 
     async fn schedule(&self, repository: &Repository) -> Result<Option<(Digest, u64)>, ApiError> {
-        let found =
-            SETTINGS.read::<Properties>(&self.files.context().registry, repository.metadata()).await?;
+        let found = settings::stored(&self.files.context().registry, repository.as_str()).await?;
         Ok(found.map(|(manifest, properties)| {
             (manifest, properties.sync.and_then(|sync| sync.sync_every_seconds).unwrap_or_default())
         }))

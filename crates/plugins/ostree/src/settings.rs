@@ -6,14 +6,19 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use gossamer_openpgp::Keyring;
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::{Document, sync};
+use gossamer_sdk::{Digest, DocumentError, RegistryClient, sync};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
+/// The type of the stub of the properties.
 pub(crate) const SETTINGS_TYPE: &str = "application/vnd.gossamer.ostree.properties.v1+json";
-pub(crate) const SETTINGS: Document =
-    Document::new("properties", SETTINGS_TYPE, "dev.gossamer.ostree.properties")
-        .requiring(sync::RIGHTS, &["/file"]);
+/// The properties with their revision. None if they were never set.
+pub(crate) async fn stored(
+    registry: &RegistryClient,
+    repository: &str,
+) -> Result<Option<(Digest, Properties)>, DocumentError> {
+    sync::settings::read(registry, repository).await
+}
 
 const REMOTES_MAX: usize = 64;
 

@@ -22,7 +22,7 @@ use crate::delta::{Delta, Deltas};
 use crate::format::{Format, Repository};
 use crate::object::{self, Id, METADATA_BYTES_MAX};
 use crate::refs::{self, Refs};
-use crate::settings::{Properties, SETTINGS};
+use crate::settings::{self, Properties};
 use crate::summaries::{SUMMARY, Source};
 
 /// Requests to the registry at a time.
@@ -218,7 +218,7 @@ impl Store {
     /// The properties, and what their tag must point at for them to be replaced. Pushing creates a repository, too.
     pub(crate) async fn properties(&self) -> Result<(Properties, Precondition), ApiError> {
         if let Some((manifest, properties)) =
-            SETTINGS.read(self.registry(), self.repository.metadata()).await?
+            settings::stored(self.registry(), self.repository.as_str()).await?
         {
             return Ok((properties, Precondition::Only(manifest)));
         }

@@ -135,7 +135,7 @@ impl Pypi {
     /// The proxy must forget what it has refused while the name was taken.
     async fn release(&self, place: &Place) -> Result<bool, ApiError> {
         let was_there = self.index.release(place).await?;
-        self.upstreams.proxy.settings_changed(place.repository.as_str()).await;
+        self.upstreams.proxy.settings_changed(place.repository.as_str());
         Ok(was_there)
     }
 

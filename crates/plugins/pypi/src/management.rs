@@ -9,9 +9,9 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_format::embedded::in_api;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
-use gossamer_sdk::{Precondition, RepositoryName};
-use gossamer_settings::calls::{self, Shown};
-use gossamer_settings::{Settings, pypi};
+use gossamer_sdk::{CoreStep, Precondition, RepositoryName};
+use gossamer_settings::calls::{self, Checked, Committed, Shown, Step};
+use gossamer_settings::{Setting, Settings, pypi};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -19,7 +19,6 @@ use crate::deleted::Afterwards;
 use crate::error;
 use crate::names::{Place, Repository};
 use crate::state::Pypi;
-use crate::upstream::Document;
 
 /// Projects in one answer, and those whose pages are read at a time.
 const LIMIT_MAX: usize = 1000;
@@ -63,7 +62,7 @@ pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
     let path = |call| format!("/artifacts/pypi/api/v1/repository/{call}");
     Router::new()
         .route("/artifacts/pypi/api/v1/repository", delete(delete_repository))
-        .route(&path("settings"), get(settings).put(change))
+        .route(&path("settings"), get(settings).put(change).post(settle))
         .route(&path("packages"), get(search).delete(remove))
         .route(&path("fetched"), delete(purge))
         .with_state(plugin)
@@ -79,40 +78,50 @@ async fn settings(
 
 async fn change(
     State(plugin): Plugin,
+    CoreStep(step): CoreStep,
     Parameters(change, _): Parameters<calls::Change>,
 ) -> Result<Answer, ApiError> {
-    let given = pypi::read(change.settings)?;
-    let document = Document::of(&given)?;
+    let upstreams = &plugin.upstreams;
     let repository: Repository = change.repository.parse()?;
-    let rules = plugin.upstreams.checked(&repository, given).await?;
+    let settings = upstreams.checked(&repository, pypi::read(change.settings)?).await?;
+    if change.allow.is_some() && !change.dry_run {
+        return Err(ApiError::InvalidArgument(calls::ALLOW_NEEDS_DRY_RUN.to_owned()));
+    }
+    upstreams.check_address(&repository, &settings, change.allow.as_deref()).await?;
+    if let Some(Step::Check | Step::Prepare) = step {
+        if step == Some(Step::Prepare) {
+            upstreams.proxy.record_before_change(repository.as_str(), &settings).await.map_err(in_api)?;
+        }
+        return Ok(Answer(json!(Checked {
+            setting: Setting::Packages(Box::new(settings)),
+            warnings: Vec::new()
+        })));
+    }
     let outdated = || ApiError::Aborted(calls::OUTDATED.to_owned());
+    if change.dry_run {
+        let revision = upstreams.settings(&repository).await?.revision;
+        if change.revision.is_some_and(|expected| expected != calls::revision(revision)) {
+            return Err(outdated());
+        }
+        return answer(&plugin, Settings { revision, ..settings }, change.defaults, Vec::new()).await;
+    }
     let expected = match change.revision.as_deref() {
         None => Precondition::Anything,
         Some("") => Precondition::Nothing,
         Some(revision) => Precondition::Only(revision.parse().map_err(|_| outdated())?),
     };
+    let stored = upstreams.store(&repository, settings, expected).await?.ok_or_else(outdated)?;
+    answer(&plugin, stored, change.defaults, upstreams.proxy.warnings(repository.as_str()).await).await
+}
 
-    if change.dry_run {
-        if let Some(document) = &document {
-            let checked = plugin.upstreams.proxy.check_address(
-                repository.as_str(),
-                document.url.as_str(),
-                change.allow.as_deref(),
-            );
-            checked.await.map_err(in_api)?;
-        }
-        let stored = plugin.upstreams.settings(&repository).await?;
-        if change.revision.is_some_and(|expected| expected != calls::revision(stored.revision)) {
-            return Err(outdated());
-        }
-        return answer(&plugin, Settings { revision: stored.revision, ..rules }, change.defaults, Vec::new())
-            .await;
-    } else if change.allow.is_some() {
-        return Err(ApiError::InvalidArgument(calls::ALLOW_NEEDS_DRY_RUN.to_owned()));
-    }
-    let stored = plugin.upstreams.store(&repository, document, Some(rules), expected).await?;
-    let stored = stored.ok_or_else(outdated)?;
-    answer(&plugin, stored, change.defaults, plugin.upstreams.proxy.warnings(repository.as_str()).await).await
+async fn settle(
+    State(plugin): Plugin,
+    step: CoreStep,
+    Parameters(committed, _): Parameters<Committed>,
+) -> Result<Answer, ApiError> {
+    step.require_settle()?;
+    plugin.upstreams.proxy.settings_changed(&committed.repository);
+    Ok(Answer(json!({ "warnings": plugin.upstreams.proxy.warnings(&committed.repository).await })))
 }
 
 async fn answer(
@@ -201,7 +210,7 @@ async fn delete_repository(
     plugin.upstreams.proxy.require_no_member(repository.as_str()).await.map_err(in_api)?;
     // First, or the list would be written again, and the deleted projects looked up at the upstream.
     plugin.context.registry.delete_repository(repository.content()).await?;
-    plugin.upstreams.proxy.settings_changed(repository.as_str()).await;
+    plugin.upstreams.proxy.settings_changed(repository.as_str());
     delete_parts(&plugin.context, &repository).await?;
     Ok(Answer(json!({})))
 }

@@ -5,7 +5,7 @@ use gossamer_sdk::{Action, Descriptor, Digest, Event, Manifest, Tag, manifest_of
 use time::OffsetDateTime;
 
 use crate::media_types::{EXTRA_TYPE_PREFIX, RPM_TYPE};
-use crate::properties::{PROPERTIES_TAG, Properties};
+use crate::properties::PROPERTIES_TAG;
 use crate::repository::{FileName, Part, Repository};
 
 /// The tag of the published metadata. It is our own, so its events are ignored.
@@ -90,9 +90,7 @@ fn put(event: &Event, part: Part, tag: &Tag) -> Change {
     let manifest = manifest_of(event).map_err(|error| error.to_string());
     let read = manifest.and_then(|manifest| match part {
         Part::Packages => package(&manifest, event.digest, tag, event.time).map(Change::Package),
-        Part::Repodata if tag.as_str() == PROPERTIES_TAG => Properties::of(event.digest, &manifest)
-            .map(|_| Change::Properties)
-            .map_err(|error| error.to_string()),
+        Part::Repodata if tag.as_str() == PROPERTIES_TAG => Ok(Change::Properties),
         Part::Repodata => extra(&manifest, event.digest, tag, event.time).map(Change::Extra),
     });
     let skipped = |reason| format!("{tag} at {} is skipped: {reason}", event.digest);

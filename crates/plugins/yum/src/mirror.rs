@@ -57,7 +57,7 @@ impl Mirrors {
         reconciler: Reconciler<KnownContent>,
         signer: Signer,
     ) -> Result<Self, PluginError> {
-        let client = Client::from_env()?.asking(context.registry.reader());
+        let client = Client::from_env()?.asking(context.registry.reader(), gossamer_sdk::records_epoch);
         Ok(Self { context, reconciler, signer, client })
     }
 

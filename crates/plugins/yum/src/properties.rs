@@ -1,6 +1,6 @@
 //! The properties of a repository: which packages it accepts, and what it mirrors.
 //!
-//! They are stored as an artifact in the registry, so that every owner of the repository knows them.
+//! The repository's record has them, so that every owner knows them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,9 +8,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::{
-    ClientError, Context, Digest, Document, DocumentError, Manifest, Precondition, Tagged, sync,
-};
+use gossamer_sdk::{ClientError, Context, Digest, DocumentError, sync};
 use serde::{Deserialize, Deserializer, Serialize};
 use url::Url;
 
@@ -19,15 +17,11 @@ use crate::repository::Repository;
 use crate::variables::expand;
 use gossamer_openpgp::Keyring;
 
-/// The config media type of the artifact. The plugin claims it, so that owners are notified of changes.
+/// The type of their stub. The plugin claims it, so that owners are notified of changes.
 pub(crate) const PROPERTIES_CONFIG_TYPE: &str = "application/vnd.gossamer.yum.properties.v1+json";
 
-/// The tag of the artifact, next to the metadata. It is not a type of metadata.
+/// The tag of their stub, next to the metadata. It is not a type of metadata.
 pub(crate) const PROPERTIES_TAG: &str = "properties";
-
-/// The first release ignores the version of its format, so a later one also needs another tag while that release may run.
-const DOCUMENT: Document =
-    Document::new(PROPERTIES_TAG, PROPERTIES_CONFIG_TYPE, "dev.gossamer.yum.properties");
 
 /// URLs per mirror. A list of mirrors counts as one.
 const URLS_MAX: usize = 32;
@@ -125,32 +119,17 @@ impl Properties {
         sync::Safeguards::new(self.max_delete_percent, self.skip_unreadable)
     }
 
-    /// Reads the properties of a repository, and their manifest; none if they were never set.
+    /// Reads the properties of a repository, and their revision; none if they were never set.
     pub(crate) async fn read(
         context: &Context,
         repository: &Repository,
     ) -> Result<Option<(Digest, Self)>, PropertiesError> {
-        DOCUMENT.read(&context.registry, repository.metadata()).await.map_err(|error| match error {
+        sync::settings::read(&context.registry, repository.as_str()).await.map_err(|error| match error {
             DocumentError::Registry(error) => error.into(),
             DocumentError::Unreadable { manifest, reason } => {
                 PropertiesError::Unreadable { manifest, reason }
             }
         })
-    }
-
-    /// The properties in the manifest with this digest.
-    pub(crate) fn of(digest: Digest, manifest: &Manifest) -> Result<Self, PropertiesError> {
-        DOCUMENT.parse(manifest).map_err(|reason| PropertiesError::Unreadable { manifest: digest, reason })
-    }
-
-    /// Stores the properties if `present` is still the current manifest.
-    pub(crate) async fn write(
-        &self,
-        context: &Context,
-        repository: &Repository,
-        present: Precondition,
-    ) -> Result<Tagged, ApiError> {
-        DOCUMENT.write(&context.registry, repository.metadata(), self, present).await
     }
 
     /// Applies a requested change, if it is valid.

@@ -16,7 +16,7 @@ use crate::{Client, OwnSettings, SendError};
 /// On a core's listener for the mesh. The name of the repository follows.
 pub const OWN_SETTINGS_PATH: &str = "/gossamer/v1/upstreams/";
 
-/// A change is in force within two seconds.
+/// Work in the background may hear of no change, and must go by it within two seconds.
 const LEASE: Duration = Duration::from_secs(1);
 
 /// How long requests wait for a silent core before they go by its last answer.
@@ -40,6 +40,8 @@ struct Known {
 
 pub(crate) struct Leases {
     read: Read,
+    /// Rises whenever the plugin learns that a record may have changed.
+    epoch: fn() -> u64,
     hasher: RandomState,
     slots: Mutex<HashMap<Arc<str>, Slot>>,
 }
@@ -47,6 +49,7 @@ pub(crate) struct Leases {
 #[derive(Clone)]
 struct Lease {
     since: Instant,
+    epoch: u64,
     /// A hash of the settings.
     revision: u64,
     client: Arc<Client>,
@@ -58,8 +61,9 @@ impl Client {
     /// The client of a plugin. After [`for_repository`](Self::for_repository), each request goes by what a core has for
     /// that repository. Its address is then checked only when this client sends it.
     #[must_use]
-    pub fn asking(mut self, read: Read) -> Self {
-        self.leases = Some(Arc::new(Leases { read, hasher: RandomState::new(), slots: Mutex::default() }));
+    pub fn asking(mut self, read: Read, epoch: fn() -> u64) -> Self {
+        self.leases =
+            Some(Arc::new(Leases { read, epoch, hasher: RandomState::new(), slots: Mutex::default() }));
         self
     }
 
@@ -92,8 +96,10 @@ impl Client {
                 return Ok(None);
             };
             let wanted = Instant::now();
+            let epoch = (leases.epoch)();
             let mut slot = leases.slot(repository).lock_owned().await;
-            if slot.lease.as_ref().is_some_and(|known| wanted < known.since + age_max) {
+            if slot.lease.as_ref().is_some_and(|known| wanted < known.since + age_max && epoch <= known.epoch)
+            {
                 return Ok(slot.lease.clone());
             }
             // Like a core without its catalog, it keeps what it last knew.
@@ -115,7 +121,7 @@ impl Client {
                     Lease { since: Instant::now(), ..fallback.ok_or_else(|| unreachable(reason))? }
                 }
             };
-            Ok(Some(slot.lease.insert(renewed).clone()))
+            Ok(Some(slot.lease.insert(Lease { epoch, ..renewed }).clone()))
         })
     }
 }
@@ -144,7 +150,7 @@ impl Leases {
             return Ok(same);
         }
         let client = Arc::new(client.with_own(&settings).map_err(unusable)?);
-        Ok(Lease { since: Instant::now(), revision, client })
+        Ok(Lease { since: Instant::now(), epoch: 0, revision, client })
     }
 }
 

@@ -18,9 +18,6 @@ pub const PUSHED_HEADER: &str = "gossamer-pushed";
 /// In the push of a manifest: somebody brings it back from a backup, so no clean-up deletes it until its rule is set again.
 pub const RESTORED_HEADER: &str = "gossamer-restored";
 
-/// Followed by a repository, it answers the [`Inherited`] rule, or null.
-pub const INHERITED_PATH: &str = "/gossamer/v1/inherited-rule/";
-
 /// Followed by a part, it answers an [`AgesPage`]. It takes `after`.
 pub const AGES_PATH: &str = "/gossamer/v1/ages/";
 

@@ -40,8 +40,8 @@ impl MirrorKind {
         }
     }
 
-    /// The part of a repository that has its properties.
-    pub fn part(self) -> &'static str {
+    /// The part of a repository to which its properties are pushed.
+    pub(crate) fn part(self) -> &'static str {
         if self == Self::Yum { "repodata" } else { "settings" }
     }
 

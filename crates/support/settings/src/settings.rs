@@ -1,16 +1,15 @@
 //! The settings of a repository, and what its minimum age withholds.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::Digest;
 use gossamer_wildcard::Syntax;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
-/// Cores and plugins use one reading of the settings for this long. A change waits as long, so that all then go by it.
-pub const LEASE: Duration = Duration::from_millis(200);
+/// In place of a member that the caller may not read.
+pub const HIDDEN: &str = "(hidden)";
 
 /// An unknown key is refused, since it may be a later release's protection.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -23,7 +22,7 @@ pub struct Settings {
     pub age_exceptions: Vec<String>,
     pub refresh_seconds: u32,
     pub options: BTreeMap<String, String>,
-    // The following are written only if they are used, so that stored settings keep their digest.
+    // The following are written only if they are used, so that settings keep their revision.
     /// The upstream is not asked.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub offline: bool,
@@ -53,7 +52,7 @@ pub struct Settings {
     pub upload_to: Option<Selection>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hiding_uploads: Option<HidingUploads>,
-    /// Their manifest, if they are stored.
+    /// That of their section of the record, if they are stored.
     #[serde(skip)]
     pub revision: Option<Digest>,
 }
@@ -134,6 +133,30 @@ impl Settings {
         Self { options: self.options.clone(), ..Self::default() }
     }
 
+    pub fn fields(&self) -> Map<String, Value> {
+        if let Value::Object(fields) = json!(self) { fields } else { Map::new() }
+    }
+
+    /// Leaves out the names of these members.
+    pub fn hide(&mut self, hidden: &BTreeSet<String>) {
+        for selection in self.selections().filter(|it| hidden.contains(&it.repository)) {
+            *selection = HIDDEN.to_owned().into();
+        }
+    }
+
+    /// Puts back what [`hide`](Self::hide) has left out, so that a change does not drop the members that its author cannot see.
+    pub fn restore_hidden(&mut self, mut stored: Self, hidden: &BTreeSet<String>) -> Result<(), Invalid> {
+        let places: Vec<_> = self.selections().filter(|it| it.repository == HIDDEN).collect();
+        let originals: Vec<_> = stored.selections().filter(|it| hidden.contains(&it.repository)).collect();
+        if !places.is_empty() && places.len() != originals.len() {
+            return Err(Invalid::Hidden);
+        }
+        for (place, original) in places.into_iter().zip(originals) {
+            place.clone_from(original);
+        }
+        Ok(())
+    }
+
     /// Every place that names a member.
     pub fn selections(&mut self) -> impl Iterator<Item = &mut Selection> {
         self.includes.iter_mut().chain(&mut self.assigned).chain(&mut self.upload_to)
@@ -187,4 +210,6 @@ pub enum Invalid {
     OptionValue { name: &'static str, expected: &'static str },
     #[error("{0} has no effect without an upstream: add --upstream URL")]
     NeedsUpstream(&'static str),
+    #[error("keep all entries that read {HIDDEN}, or none")]
+    Hidden,
 }

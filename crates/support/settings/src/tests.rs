@@ -1,4 +1,6 @@
-//! The minimum age, and the way from each stored form to settings and back.
+//! The minimum age, and the way from the properties of mirrors to settings and back.
+
+mod documents;
 
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
@@ -35,11 +37,10 @@ fn a_young_version_is_withheld_unless_an_exception_names_it() {
 }
 
 #[test]
-fn pypi_stores_no_unused_key_that_a_release_would_refuse() {
+fn pypi_shows_no_key_that_it_lacks() {
     let settings = pypi::read(fields(json!({ "upstream": "https://a.example/", "options": {} }))).unwrap();
-    let released =
-        json!({ "reserved": [], "minimum_age_seconds": 0, "age_exceptions": [], "refresh_seconds": 600 });
-    assert_eq!(pypi::rules(&settings), fields(released));
+    let released = json!({ "upstream": "https://a.example/", "reserved": [], "minimum_age_seconds": 0, "age_exceptions": [], "refresh_seconds": 600 });
+    assert_eq!(pypi::shown(&settings), fields(released));
     assert!(pypi::read(fields(json!({ "changing": ["a"] }))).is_err());
 }
 

@@ -9,6 +9,9 @@ use crate::model::browse::{DigestRow, FileRow, FileScan, RepositoryRow, TagRow};
 pub(crate) trait BrowseCatalog {
     fn repository_rows(&self, prefix: &str, after: &str) -> Result<Vec<RepositoryRow>, Error>;
 
+    /// The parts of formats that have this tag, after the one named `after`, with the manifest that it names.
+    fn parts_with_tag(&self, tag: &str, after: &str) -> Result<Vec<(RepositoryName, Digest)>, Error>;
+
     fn tag_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<TagRow>, Error>;
 
     fn digest_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<DigestRow>, Error>;

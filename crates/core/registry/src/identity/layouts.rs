@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use gossamer_events::owner_key;
 use gossamer_oci::files::{File, VERSION};
 use gossamer_oci::{Descriptor, Manifest, Reference, RepositoryName};
+use gossamer_settings::stub;
 use regex::Regex;
 use serde_json::Value;
 
@@ -80,9 +81,11 @@ pub(crate) fn mirror_settings(part: &RepositoryName) -> Option<(RepositoryName, 
     Some((place, Reference::Tag("properties".parse().ok()?)))
 }
 
+/// The files of an earlier release are identified before its settings have become stubs.
 pub(crate) fn is_mirror(settings: &Manifest) -> bool {
     let keys = [(YUM_PROPERTIES, "mirror"), ("dev.gossamer.ostree.properties", "sync")];
-    keys.into_iter().any(|(annotation, key)| is_set(settings, annotation, key))
+    settings.annotations().contains_key(stub::MIRRORS)
+        || keys.into_iter().any(|(annotation, key)| is_set(settings, annotation, key))
 }
 
 fn is_set(settings: &Manifest, annotation: &str, key: &str) -> bool {
@@ -103,7 +106,8 @@ pub(crate) fn is_unreleased(part: &RepositoryName, name: &str, group: &str) -> b
 
 /// Whether the settings let an upload replace a published RPM, as in Beskar.
 pub(crate) fn replaces_rpms(settings: &Manifest) -> bool {
-    is_set(settings, YUM_PROPERTIES, "replace_packages")
+    settings.annotations().contains_key(stub::REPLACES_PACKAGES)
+        || is_set(settings, YUM_PROPERTIES, "replace_packages")
 }
 
 pub(crate) fn is_rpm(file: &File) -> bool {

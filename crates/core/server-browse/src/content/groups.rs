@@ -13,7 +13,6 @@ use gossamer_server_gateway::responses::problem::Problem;
 use gossamer_settings::images::Layout;
 use gossamer_wildcard::is_reserved;
 
-use super::failed;
 use super::parts::Reader;
 use super::place::repository_of;
 
@@ -66,9 +65,8 @@ pub(super) async fn members(reader: &mut Reader<'_>, group: &RepositoryName) -> 
             continue;
         }
         if let Some(part) = any_part(gateway, repository.as_str()) {
-            let grouping =
-                Grouping::stored(&gateway.registry, &part).await.map_err(|error| failed(&error))?;
-            for (included, patterns) in grouping.inclusions().into_iter().rev() {
+            let inclusions = Grouping::of(&*gateway.registry.records(), &part.repository).inclusions();
+            for (included, patterns) in inclusions.into_iter().rev() {
                 let mut further = way.clone();
                 further.groups.push(repository.clone());
                 further.limits.extend(Some(patterns).filter(|patterns| !patterns.is_empty()));

@@ -1,8 +1,8 @@
 //! Says where a repository's content comes from. It reads the stored settings, so it needs no running plugin.
 
 use gossamer_events::snapshot_marks_of_any;
-use gossamer_oci::{RepositoryName, Tag};
-use gossamer_registry::{Error, Page};
+use gossamer_oci::RepositoryName;
+use gossamer_registry::Page;
 use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::settings;
@@ -37,13 +37,13 @@ pub(super) async fn of(
         let is_cached = caches.is_some_and(|caches| caches.of(&below).is_some());
         return Some(if is_cached { "cache" } else { "own" });
     }
-    let place = place_of_settings(gateway, repository, &below).filter(|(stored, _)| may_exist(stored));
-    let Some((stored, tag)) = place else { return Some("own") };
-    let found = match gateway.registry.manifest(&stored, &tag.into()).await {
-        Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => return Some("own"),
-        found => found.ok()?,
+    let part = gateway.directory.snapshot().part(&below);
+    let part = part.filter(|part| part.settings().is_some_and(|(stored, _)| may_exist(&stored)));
+    let settings = match settings::of(&gateway.registry, repository, part.as_ref()).await.ok()? {
+        None => return Some("own"),
+        Some(Value::Null) => return None,
+        Some(settings) => settings,
     };
-    let settings = settings::shown(&gateway.registry, &stored, &found.manifest).await?;
     Some(if settings.pointer("/includes/0").is_some() {
         "group"
     } else if settings.get("upstream").is_none_or(Value::is_null) {
@@ -53,17 +53,4 @@ pub(super) async fn of(
     } else {
         "cache"
     })
-}
-
-fn place_of_settings(
-    gateway: &Gateway,
-    repository: &str,
-    part: &RepositoryName,
-) -> Option<(RepositoryName, Tag)> {
-    if let Some(kind) = MirrorKind::of(repository) {
-        return Some((format!("{repository}/{}", kind.part()).parse().ok()?, "properties".parse().ok()?));
-    }
-    let part = gateway.directory.snapshot().part(part)?;
-    let (stored, place) = part.settings()?;
-    Some((stored, place.tag.clone()))
 }

@@ -14,7 +14,6 @@ use gossamer_settings::Settings;
 use gossamer_wildcard::is_reserved;
 use http::request::Parts;
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
 use time::OffsetDateTime;
 
 use super::{Gateway, access};
@@ -28,7 +27,7 @@ pub(super) struct StoredFile {
 
 /// The facts of a file, as the host of formats writes them.
 #[derive(Deserialize)]
-struct Facts<T> {
+struct Facts {
     format: u32,
     kind: String,
     #[serde(with = "time::serde::rfc3339::option")]
@@ -36,7 +35,6 @@ struct Facts<T> {
     /// Whether `published` is only the time of the download.
     #[serde(default)]
     undated: bool,
-    facts: T,
 }
 
 impl Gateway {
@@ -52,15 +50,15 @@ impl Gateway {
         let fetched: RepositoryName =
             format!("{}/upstream", own.as_str().strip_suffix("/files")?).parse().ok()?;
         let part = snapshot.part(&fetched).filter(Part::is_fetched)?;
-        let (stored, place) = part.settings()?;
-        let (_, Facts::<Settings> { facts: settings, .. }) = self.file(&stored, place.tag.clone()).await?;
-        let title = stored_name(&settings, name.as_str())?;
+        let records = self.registry.records();
+        let settings = records.sections(part.repository.as_str())?.packages()?;
+        let title = stored_name(settings, name.as_str())?;
         let tag = Naming::Sha256.tag(&title);
-        let (layer, facts) = self.file::<IgnoredAny>(&fetched, tag.clone()).await?;
+        let (layer, facts) = self.file(&fetched, tag.clone()).await?;
         let package = layer.annotations.get(PACKAGE)?;
         let needs_date = facts.undated
             && Admission::for_pulls(head, access::principal(head).ok()?).is_some_and(Admission::has_policy);
-        let is_free = is_released(&settings, name.as_str(), package, &facts, OffsetDateTime::now_utc());
+        let is_free = is_released(settings, name.as_str(), package, &facts, OffsetDateTime::now_utc());
         if needs_date || !is_free || self.may_be_local(&own, package).await? {
             return None;
         }
@@ -71,14 +69,10 @@ impl Gateway {
         Some(StoredFile { trail, published: facts.published })
     }
 
-    async fn file<T: DeserializeOwned>(
-        &self,
-        part: &RepositoryName,
-        tag: Tag,
-    ) -> Option<(Descriptor, Facts<T>)> {
+    async fn file(&self, part: &RepositoryName, tag: Tag) -> Option<(Descriptor, Facts)> {
         let stored = self.registry.manifest(part, &tag.into()).await.ok()?;
         let layer = stored.manifest.layers().first()?;
-        let facts: Facts<T> = serde_json::from_str(layer.annotations.get(FACTS)?).ok()?;
+        let facts: Facts = serde_json::from_str(layer.annotations.get(FACTS)?).ok()?;
         (facts.format == 1).then(|| (layer.clone(), facts))
     }
 
@@ -123,13 +117,7 @@ fn stored_name(settings: &Settings, name: &str) -> Option<String> {
 }
 
 /// Whether it is certain that the settings let a file pass as it is stored. Exceptions are left to the plugin. Pure.
-fn is_released(
-    settings: &Settings,
-    name: &str,
-    package: &str,
-    file: &Facts<IgnoredAny>,
-    now: OffsetDateTime,
-) -> bool {
+fn is_released(settings: &Settings, name: &str, package: &str, file: &Facts, now: OffsetDateTime) -> bool {
     let is_old = settings.withheld_until(file.published, now, |_| false).is_none();
     let may_change = file.kind != "immutable" || settings.is_changing(name);
     settings.includes.is_empty() && is_old && !may_change && !is_reserved(&settings.reserved, package)

@@ -20,9 +20,10 @@ use gossamer_server_routing::proxy::headers::{
 };
 use gossamer_server_routing::proxy::misdirected::Misdirected;
 use gossamer_server_routing::proxy::{Failed, InstanceHealth, Pass, Pool, Reached, SendError};
+use gossamer_settings::calls::{RECORDS_HEADER, STEP_HEADER, Step};
 use http::request::Parts;
 use http::uri::{Authority, Scheme};
-use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
+use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
 use tokio::time::{Instant, sleep};
 
 use super::Gateway;
@@ -62,6 +63,7 @@ impl Gateway {
         let principal = access::principal(&head)?.clone();
         let deferred = head.extensions.remove::<DeferredRefusal>();
         let stored = head.extensions.remove::<Stored>();
+        let step = head.extensions.remove::<Step>();
         let repository = access::authorised(plugin, key)?;
         let Judging { judge, hiding } = match head.extensions.remove() {
             Some(known) => known,
@@ -71,8 +73,7 @@ impl Gateway {
         let _call = is_change.then(|| self.memory.indexes.begin_call(plugin));
         let is_about_upstream = beskar::is_about_upstream(head.uri.path());
         let delegation = self
-            .delegation(&head, repository.clone())
-            .await?
+            .delegation(&head, repository.clone())?
             .for_request(&head.method, head.uri.path())
             .with_client(record.client())
             .encode(&self.access);
@@ -81,6 +82,12 @@ impl Gateway {
         })?;
         let mut request = for_plugin(Request::from_parts(head, body), plugin, record)?;
         request.headers_mut().insert(DELEGATION, delegation);
+        let records = format!("{}-{}", self.registry.log(), self.registry.records().version());
+        request.headers_mut().insert(RECORDS_HEADER, value(records));
+        request.headers_mut().remove(STEP_HEADER);
+        request
+            .headers_mut()
+            .extend(step.map(|step| (HeaderName::from_static(STEP_HEADER), value(step.word()))));
         request.headers_mut().insert(USER, escape(&principal.name()));
         request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
         request.headers_mut().extend(judge.map(|judge| (ADMISSION, HeaderValue::from_static(judge))));

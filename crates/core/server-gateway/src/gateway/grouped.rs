@@ -1,7 +1,6 @@
 //! Routes the requests for a group: its plugin decides on all downloads, and uploads may go to a member.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use gossamer_oci::RepositoryName;
 use gossamer_policy::parts::Part;
@@ -10,11 +9,8 @@ use gossamer_policy::{Decision, Input, Trail};
 use gossamer_server_access::access::{Action, Delegation};
 use gossamer_server_base::headers::value;
 use gossamer_server_routing::directory::Snapshot;
-use gossamer_settings::LEASE;
 use http::StatusCode;
 use http::request::Parts;
-use tokio::sync::OnceCell;
-use tokio::time::Instant;
 
 use super::body::RequestBody;
 use super::canary::{PolicyRequest, Ruling};
@@ -23,19 +19,10 @@ use super::{Gateway, access, rewrite};
 use crate::groups::{Grouping, Members};
 use crate::responses::problem::Problem;
 
-const LEASES_MAX: usize = 1024;
 /// Tells the plugin to which group the client has sent an upload.
 const GROUP: &str = "gossamer-group";
 /// Of groups that pass an upload on.
 const DEPTH_MAX: usize = 8;
-
-/// What is known of each repository, and until when.
-pub(super) type Leases = BTreeMap<RepositoryName, (Instant, Arc<Leased>)>;
-
-pub(super) struct Leased {
-    grouping: Grouping,
-    members: OnceCell<Option<Arc<Members>>>,
-}
 
 impl Gateway {
     /// The ruling that applies if the request is for a group. Rights are checked afterwards, by that ruling.
@@ -47,7 +34,7 @@ impl Gateway {
         (head, body): (&mut Parts, &mut RequestBody),
     ) -> Result<Ruling, Problem> {
         if head.method.is_safe() {
-            return self.leave_to_plugin(record, snapshot, ruling).await;
+            return Ok(self.leave_to_plugin(record, snapshot, ruling));
         }
         head.headers.remove(GROUP);
         for _ in 0..DEPTH_MAX {
@@ -63,44 +50,31 @@ impl Gateway {
     }
 
     /// Whether a request that is forwarded with this key reads from a group.
-    pub(super) async fn reads_group(&self, head: &Parts, key: Option<&str>) -> Result<bool, Problem> {
-        let part = part_of(&self.directory.snapshot(), key);
-        match part.filter(|_| head.method.is_safe() && !access::is_management(head.uri.path())) {
-            Some(part) => Ok(self.leased(&part).await?.grouping.is_group()),
-            None => Ok(false),
-        }
+    pub(super) fn reads_group(&self, head: &Parts, key: Option<&str>) -> bool {
+        head.method.is_safe()
+            && !access::is_management(head.uri.path())
+            && part_of(&self.directory.snapshot(), key).is_some_and(|part| self.is_group(&part.repository))
     }
 
     /// The client of a request that is authorised for this repository.
-    pub(super) async fn delegation(
-        &self,
-        head: &Parts,
-        repository: RepositoryName,
-    ) -> Result<Delegation, Problem> {
+    pub(super) fn delegation(&self, head: &Parts, repository: RepositoryName) -> Result<Delegation, Problem> {
         let principal = access::principal(head)?;
         let is_limited = principal.restrictions().is_some();
-        let reads_group = is_limited && self.reads_group(head, Some(repository.as_str())).await?;
+        let reads_group = is_limited && self.reads_group(head, Some(repository.as_str()));
         Ok(Delegation::new(principal, repository).through_group(reads_group))
     }
 
     /// A group's own file may have a name that belongs to a member.
-    async fn leave_to_plugin(
-        &self,
-        record: &mut RecordBuilder,
-        snapshot: &Snapshot,
-        ruling: Ruling,
-    ) -> Result<Ruling, Problem> {
-        let Decision::Blob { repository, .. } = &ruling.decision else { return Ok(ruling) };
-        let Some(part) = snapshot.part(repository).filter(Part::is_immutable) else { return Ok(ruling) };
-        if repository.plugin().as_ref() != Some(&ruling.route.plugin)
-            || !self.leased(&part).await?.grouping.is_group()
-        {
-            return Ok(ruling);
+    fn leave_to_plugin(&self, record: &mut RecordBuilder, snapshot: &Snapshot, ruling: Ruling) -> Ruling {
+        let Decision::Blob { repository, .. } = &ruling.decision else { return ruling };
+        let Some(part) = snapshot.part(repository).filter(Part::is_immutable) else { return ruling };
+        if repository.plugin().as_ref() != Some(&ruling.route.plugin) || !self.is_group(&part.repository) {
+            return ruling;
         }
         let decision = Decision::Forward { key: Some(part.repository.to_string()) };
         let trail = Arc::new(Trail { decision: decision.clone(), ..Trail::clone(&ruling.trail) });
         record.uncounted(); // no version of the policy has decided this
-        Ok(Ruling { decision, trail, ..ruling })
+        Ruling { decision, trail, ..ruling }
     }
 
     /// The group that a write is for, and the member that takes it.
@@ -120,7 +94,7 @@ impl Gateway {
         if rest.is_none() || only_reads || is_setting || access::is_management(head.uri.path()) {
             return Ok(None);
         }
-        let member = self.leased(&part).await?.grouping.upload_to();
+        let member = Grouping::of(&*self.registry.records(), &part.repository).upload_to();
         let Some(member) = member.filter(|member| member.plugin() == part.repository.plugin()) else {
             return Ok(None);
         };
@@ -139,42 +113,22 @@ impl Gateway {
     }
 
     /// All that a repository includes, also through other groups.
-    pub(super) async fn member_names(
-        &self,
-        repository: &RepositoryName,
-    ) -> Result<Vec<RepositoryName>, Problem> {
-        let part = part_of(&self.directory.snapshot(), Some(repository.as_str()));
-        let Some(part) = part else { return Ok(Vec::new()) };
-        if !self.leased(&part).await?.grouping.is_group() {
+    pub(super) fn member_names(&self, repository: &RepositoryName) -> Result<Vec<RepositoryName>, Problem> {
+        if !self.is_group(repository) {
             return Ok(Vec::new());
         }
         let unknown = || Problem::new(StatusCode::SERVICE_UNAVAILABLE, "cannot read the members of a group");
-        let members = self.members(&part).await.ok_or_else(unknown)?;
-        Ok(members.names.iter().filter(|member| *member != repository).cloned().collect())
+        let mut names = self.members(repository).ok_or_else(unknown)?.names;
+        names.retain(|member| member != repository);
+        Ok(names)
     }
 
-    pub(super) async fn members(&self, group: &Part) -> Option<Arc<Members>> {
-        let leased = self.leased(group).await.ok()?;
-        let read = || Box::pin(async { Members::stored(&self.registry, group).await.map(Arc::new) });
-        leased.members.get_or_init(read).await.clone()
+    pub(super) fn members(&self, group: &RepositoryName) -> Option<Members> {
+        Members::of(&*self.registry.records(), group)
     }
 
-    async fn leased(&self, part: &Part) -> Result<Arc<Leased>, Problem> {
-        let leases = || self.memory.leases.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = Instant::now();
-        if let Some((_, known)) = leases().get(&part.repository).filter(|(until, _)| now < *until) {
-            return Ok(Arc::clone(known));
-        }
-        let stored = Box::pin(Grouping::stored(&self.registry, part)).await;
-        let grouping =
-            stored.map_err(|error| Problem::of_registry(&error, "cannot read the repository's settings"))?;
-        let stored = Arc::new(Leased { grouping, members: OnceCell::new() });
-        let mut leases = leases();
-        if leases.len() >= LEASES_MAX {
-            leases.clear();
-        }
-        leases.insert(part.repository.clone(), (now + LEASE, Arc::clone(&stored)));
-        Ok(stored)
+    fn is_group(&self, repository: &RepositoryName) -> bool {
+        Grouping::of(&*self.registry.records(), repository).is_group()
     }
 }
 

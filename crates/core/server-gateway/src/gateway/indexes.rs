@@ -78,7 +78,7 @@ pub(super) enum Found {
 /// A request that goes to the plugin, whose answer may be kept.
 pub(super) struct Missing {
     key: Key,
-    members: Arc<Members>,
+    members: Members,
     began: Moment,
     calls: u64,
     /// What an earlier answer depended on, with the revisions before this request.
@@ -136,7 +136,7 @@ impl Gateway {
         let part = part_of(&self.directory.snapshot(), key)?;
         let repository = access::authorised(&route.plugin, key).ok().filter(|it| *it == part.repository)?;
         let (began, calls) = (Moment::now(), self.memory.indexes.calls(&route.plugin));
-        let members = self.members(&part).await?;
+        let members = self.members(&part.repository)?;
         let key = self.index_key(route, head, repository, &members).await?;
         // Asked again, the guards might say something else than the key has.
         head.extensions.insert(key.judging.clone());
@@ -171,7 +171,7 @@ impl Gateway {
         members: &Members,
     ) -> Option<Key> {
         let judging = self.judging(head, &repository).await.ok()?;
-        let delegation = self.delegation(head, repository.clone()).await.ok()?;
+        let delegation = self.delegation(head, repository.clone()).ok()?;
         let mut readable = Vec::with_capacity(members.names.len());
         for member in &members.names {
             let may_pull = delegation.may_pull(&self.access, &part(member, "files")?).await;

@@ -28,7 +28,7 @@ impl Formats for Gateway {
         &'a self,
         repository: &'a RepositoryName,
     ) -> BoxFuture<'a, Result<Vec<RepositoryName>, Problem>> {
-        Box::pin(self.member_names(repository))
+        Box::pin(std::future::ready(self.member_names(repository)))
     }
 
     fn ask<'a>(

@@ -79,7 +79,7 @@ impl Gateway {
             ));
         }
         let user = access::principal(head)?;
-        let delegation = self.delegation(head, access::authorised(plugin, key)?).await?;
+        let delegation = self.delegation(head, access::authorised(plugin, key)?)?;
         if !delegation.may_pull(&self.access, part).await {
             return Err(Problem::missing(&Missing::new(user, Action::Pull, Some(part))));
         }

@@ -134,7 +134,7 @@ impl Gateway {
 
     /// None if that cannot be told.
     async fn holds(&self, Choice { supplied, group, compared, .. }: &Choice) -> Option<bool> {
-        let members = self.members(group).await?;
+        let members = self.members(&group.repository)?;
         if members.settings != supplied.settings {
             return Some(false);
         }

@@ -8,7 +8,7 @@ use axum::{Json, Router};
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
 use gossamer_oci::refusal::Code;
-use gossamer_registry::clean_up::calls::{AGES_PATH, INHERITED_PATH, Inherited, STATUS_PATH};
+use gossamer_registry::clean_up::calls::{AGES_PATH, STATUS_PATH};
 use gossamer_registry::{Error, Page, Registry, TaggedManifest};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
 use gossamer_server_base::error;
@@ -40,7 +40,6 @@ pub(super) fn router(v2: &V2) -> Router {
         .route(&path, get(boxed(v2, page)).delete(boxed(v2, remove)))
         .route(&format!("{AGES_PATH}{{*repository}}"), get(boxed(v2, ages)))
         .route(&format!("{STATUS_PATH}{{*repository}}"), get(boxed(v2, clean_up_status)))
-        .route(&format!("{INHERITED_PATH}{{*repository}}"), get(boxed(v2, inherited_rule)))
         .route(&format!("{LOST_PATH}{{*repository}}"), get(boxed(v2, lost)))
         .with_state(())
 }
@@ -105,27 +104,6 @@ async fn clean_up_status(
     let part = allowed(&access, principal.as_deref(), &repository, Action::Pull).await?;
     let status = registry.clean_up_status(part.clone()).await;
     Ok(status.map_or_else(|error| failed(&part, &error), |status| Json(status).into_response()))
-}
-
-/// For the plugin that has the repository.
-async fn inherited_rule(
-    State(V2 { registry, .. }): State<V2>,
-    principal: Option<Extension<Principal>>,
-    Path(repository): Path<String>,
-) -> Result<Response, StatusCode> {
-    let repository: RepositoryName = repository.parse().map_err(|_| StatusCode::BAD_REQUEST)?;
-    if principal
-        .is_none_or(|Extension(principal)| Some(principal) != repository.plugin().map(Principal::Plugin))
-    {
-        return Err(StatusCode::FORBIDDEN);
-    }
-    let rules = match registry.keep_rules().await {
-        Ok(rules) => rules,
-        Err(error) => return Ok(failed(&repository, &error)),
-    };
-    let inherited = rules.inherited(repository.as_str()).filter(|_| !rules.forbids_deletes);
-    Ok(Json(inherited.map(|(from, keep)| Inherited { from: from.to_owned(), keep: keep.clone() }))
-        .into_response())
 }
 
 async fn read(registry: &Registry, repository: &RepositoryName, page: &Page) -> Result<Vec<Tagged>, Error> {

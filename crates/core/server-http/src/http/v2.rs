@@ -37,6 +37,7 @@ mod listings;
 mod manifests;
 mod names;
 mod query;
+mod records;
 mod referrers;
 pub(super) mod repositories;
 mod route;

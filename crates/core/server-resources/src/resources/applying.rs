@@ -25,7 +25,7 @@ const ENTRIES_MAX: usize = 200_000;
 /// What a refusal lists. A dry run has all.
 const LINES_MAX: usize = 20;
 
-/// Keeps the history, which has a change of a format's settings only a moment after it was made.
+/// Keeps the history, which has a change of the settings that a plugin keeps itself only a moment after it was made.
 pub trait Recorder: Sync {
     /// Returns when the history has all changes that were made before the call.
     fn record_all(&self) -> BoxFuture<'_, Result<(), gossamer_registry::Error>>;
@@ -71,8 +71,11 @@ impl Resources {
         check_documents(&wanted)?;
         let kinds = migrations::migrate(&mut wanted, stamp.as_ref(), &self.latest().await?.0);
         if call.prune && self.access.may_everywhere(client.principal(), Action::Administer).await {
-            let mut unnamed = self.set_in_formats().await?;
-            let rules = self.latest().await?.keep_rules();
+            let in_force = self.latest().await?;
+            let mut unnamed = self.set_in_formats(&in_force.0).await?;
+            // Nobody could have exported these, and defaults may allow more.
+            unnamed.retain(|name| in_force.sections(name).damage().is_none());
+            let rules = in_force.keep_rules();
             unnamed.extend(rules.by_name.into_keys().filter(|name| !rules.caches.contains(name)));
             for named in wanted.iter().filter_map(Document::as_repository) {
                 unnamed.remove(&named.name);

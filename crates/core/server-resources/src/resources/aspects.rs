@@ -14,6 +14,10 @@ pub(super) enum Aspect {
     Prefix,
     /// It is the record of a pattern or a team.
     Wide,
+    /// It is a group of a format.
+    Group,
+    /// One of its sections cannot be read.
+    Damaged,
 }
 
 /// What must be worked out again after some changes of records.
@@ -34,6 +38,11 @@ impl Aspect {
             (Self::Readers, !repository.readers.is_empty()),
             (Self::Prefix, is_prefix(name, repository)),
             (Self::Wide, is_wide(name)),
+            (
+                Self::Group,
+                repository.sections.packages().is_some_and(|settings| !settings.includes.is_empty()),
+            ),
+            (Self::Damaged, repository.sections.damage().is_some()),
         ];
         all.into_iter().filter_map(|(aspect, has_it)| has_it.then_some(aspect)).collect()
     }

@@ -6,10 +6,12 @@ use std::sync::Arc;
 use gossamer_oci::PLUGIN_ARCHIVES;
 use gossamer_registry::clean_up::is_wide;
 use gossamer_registry::management::ResourceWrite;
+use gossamer_registry::records::PutStub;
 use gossamer_server_access::access::managed::Files;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_api::{Fields, api};
 
+use super::ending::ENDING;
 use super::repositories::Rights;
 use super::state::{Entry, Key, Kind, Record, State};
 use super::users::Passwords;
@@ -50,6 +52,11 @@ pub(super) struct Draft<'a> {
     pub(super) notes: Vec<String>,
     /// The repositories whose settings somebody has enlarged who is no administrator.
     pub(super) grown: Vec<String>,
+    /// The same for their sections.
+    pub(super) grown_sections: Vec<String>,
+    pub(super) stubs: Vec<PutStub>,
+    /// Whether it only moves what is stored already, to which no limit applies.
+    pub(super) is_unlimited: bool,
     /// The patterns whose settings the change states, also if they stay as they are.
     pub(super) stated_patterns: BTreeSet<String>,
     /// Whether somebody has signed in with the name of the user that the change deletes.
@@ -66,6 +73,7 @@ pub(super) struct Draft<'a> {
 pub(super) struct Outcome {
     pub(super) state: State,
     pub(super) writes: Vec<ResourceWrite>,
+    pub(super) stubs: Vec<PutStub>,
     pub(super) report: api::ResourceChanges,
     /// Whether it ends what was issued to a user up to and including this very second.
     pub(super) ends_this_second: bool,
@@ -114,6 +122,9 @@ impl<'a> Draft<'a> {
             log_head: 0,
             notes: Vec::new(),
             grown: Vec::new(),
+            grown_sections: Vec::new(),
+            stubs: Vec::new(),
+            is_unlimited: false,
             stated_patterns: BTreeSet::new(),
             is_name_bound: false,
             released: BTreeSet::new(),
@@ -183,6 +194,10 @@ impl<'a> Draft<'a> {
         let name = wanted.name();
         self.require_writer(caller, kind, name)?;
         self.check_revision(kind, name, wanted.revision())?;
+        if matches!(kind, Kind::Repository | Kind::Guard) {
+            // What is set now is not that of a repository whose deletion a core has left unfinished.
+            self.set_mark(ENDING, name, None);
+        }
         let put = match wanted {
             Document::User(user) => self.put_user(user, passwords),
             Document::Team(team) => self.put_team(team, caller.is_administrator),
@@ -265,6 +280,9 @@ impl<'a> Draft<'a> {
         match (stored.as_deref(), self.view().document(kind, name)) {
             (_, Some(Document::User(_))) => self.delete_user(name)?,
             (Some(Record::User(_)) | None, _) => return Err(Error::unknown(kind, name)),
+            (Some(Record::Repository(present)), _) => {
+                self.set(kind, name, present.only_sections().into_record())
+            }
             (Some(_), _) => self.set(kind, name, None),
         }
         if kind == Kind::Team {
@@ -324,6 +342,7 @@ impl<'a> Draft<'a> {
         self.check_members_exist()?;
         self.check_webhooks()?;
         self.check_room_of_teams()?;
+        self.check_room_for_sections()?;
         if self.after.stale.layout {
             if self.after.caches() != self.before.caches() {
                 checks::among_caches(&self.after.caches())?;
@@ -333,7 +352,7 @@ impl<'a> Draft<'a> {
         }
         for kind in Kind::ALL {
             let count = self.after.count(kind);
-            if count > kind.count_max() && count > self.before.count(kind) {
+            if count > kind.count_max() && count > self.before.count(kind) && !self.is_unlimited {
                 return Err(Error::too_many(kind));
             }
         }
@@ -357,7 +376,14 @@ impl<'a> Draft<'a> {
             undone: Vec::new(),
         }
         .build();
-        Ok(Outcome { state: self.after, writes, report, ends_this_second, released: self.released })
+        Ok(Outcome {
+            state: self.after,
+            writes,
+            stubs: self.stubs,
+            report,
+            ends_this_second,
+            released: self.released,
+        })
     }
 
     /// None if only the record differs, and nothing that it means.

@@ -2,20 +2,26 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use gossamer_events::{SnapshotMark, owner_key};
 use gossamer_guards::{ActiveGuard, Block, Guard, IMAGE};
+use gossamer_node::Chain;
 use gossamer_oci::{Reference, RepositoryName};
+use gossamer_registry::Page;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::api;
+use gossamer_server_base::warn;
 use gossamer_wildcard::Syntax;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
+use tokio::time::sleep;
 
 use super::draft::{Caller, Draft};
 use super::guards::{BYTES_MAX, tightened};
 use super::repositories::{Repository, is_of_format};
+use super::sections::ENDED_SECTION;
 use super::state::{Entry, Record, State};
 use super::{Error, Kind, Request, Resources};
 
@@ -25,6 +31,9 @@ pub(super) const ENDED_SETTINGS: &str = "ended-settings";
 /// Has the sources of a deleted snapshot.
 const ENDED_SNAPSHOT: &str = "ended-snapshot";
 
+/// Is named like a repository, and has the name of a part while that is being deleted.
+pub(super) const ENDING: &str = "ending";
+const FORGET_EVERY: Duration = Duration::from_secs(30 * 60);
 const SNAPSHOT_MARKS: &str = "/gossamer.snapshot";
 
 /// What a repository had until it was deleted. Its JSON is a stored format.
@@ -36,9 +45,66 @@ struct Ended<T> {
 }
 
 impl Resources {
-    /// Call this after an OCI repository was deleted. If that was the last of a repository, its settings and its guard end
-    /// too, so that the next one of that name begins without them.
-    pub async fn end_settings(&self, deleted: &RepositoryName) -> Result<(), Error> {
+    /// Deletes an OCI repository by `deleting`. If that was the last of a repository, its settings and its guard end too, so
+    /// that the next one of that name begins without them. A core that stops in between ends them when it starts again.
+    pub async fn delete_with_settings<T>(
+        &self,
+        user: &Principal,
+        part: &RepositoryName,
+        deleting: impl Future<Output = Result<T, gossamer_registry::Error>>,
+    ) -> Result<T, Error> {
+        let name = owner_key(part);
+        let state = self.refresh().await?;
+        let has_settings = state.guard(name).is_some()
+            || state.repository(name).is_some_and(Repository::has_more_than_sections);
+        if has_settings {
+            self.mark_ending(name, Some(part)).await?;
+        }
+        let deleted = deleting.await;
+        if deleted.is_ok() {
+            self.reconcile_part(user, part.as_str()).await?;
+            self.end_settings(part).await?;
+        }
+        // In an outage, the catalog may have made the deletion all the same.
+        if has_settings && deleted.as_ref().err().is_none_or(|error| error.outage().is_none()) {
+            self.mark_ending(name, None).await?;
+        }
+        Ok(deleted?)
+    }
+
+    /// Finishes what other cores have left unfinished, and drops what can no longer come back. Never returns.
+    pub async fn keep_forgetting_ended(self: Arc<Self>) {
+        loop {
+            sleep(FORGET_EVERY).await;
+            if let Err(error) = self.finish_deletions().await.and(self.forget_ended().await) {
+                warn!(error = %Chain(&error), "Cannot drop the settings of deleted repositories, will try again");
+            }
+        }
+    }
+
+    pub(super) async fn finish_deletions(&self) -> Result<(), Error> {
+        let state = self.refresh().await?;
+        for name in state.marked(ENDING) {
+            let Some(Ok(part)) = state.mark(ENDING, &name).map(str::parse) else { continue };
+            match self.registry.tags(&part, &Page { after: None, limit: Some(1) }).await {
+                Ok(_) => {}
+                Err(gossamer_registry::Error::NameUnknown(_)) => self.end_settings(&part).await?,
+                Err(error) => return Err(error.into()),
+            }
+            self.mark_ending(&name, None).await?;
+        }
+        Ok(())
+    }
+
+    async fn mark_ending(&self, name: &str, part: Option<&RepositoryName>) -> Result<(), Error> {
+        let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
+            draft.set_mark(ENDING, name, part.map(ToString::to_string));
+            Ok(())
+        };
+        self.change(Request::of(&Principal::Core), &edit).await.map(drop)
+    }
+
+    async fn end_settings(&self, deleted: &RepositoryName) -> Result<(), Error> {
         let name = owner_key(deleted);
         // The marks of a snapshot are deleted after its content.
         if let Some(sources) = self.sources_of(name).await? {
@@ -96,6 +162,30 @@ impl Resources {
         Ok(!report.changes.is_empty())
     }
 
+    /// Call this before content comes back from a backup, whose guard lacks what was added until the repository was deleted.
+    /// Only who may change the guard brings back more than its blocks.
+    pub async fn tighten_to_ended_guard(&self, name: &str, may_configure: bool) -> Result<(), Error> {
+        if self.in_force().0.mark(ENDED_GUARD, name).is_none() {
+            return Ok(());
+        }
+        let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
+            let state = draft.view().state;
+            let Some(Ended { mut had, .. }) = state.ended::<Guard>(ENDED_GUARD, name) else { return Ok(()) };
+            let present = state.guard(name).cloned().unwrap_or_else(|| Guard::empty(name));
+            if !may_configure {
+                had = Guard { blocks: had.blocks, ..Guard::empty(name) };
+            }
+            // A restore lets nothing pass again.
+            had.waivers.clone_from(&present.waivers);
+            let guard = tightened(had, &present);
+            if guard != present {
+                draft.set(Kind::Guard, name, Some(Record::Guard(Box::new(guard))));
+            }
+            Ok(())
+        };
+        self.change(Request::of(&Principal::Core), &edit).await.map(drop)
+    }
+
     /// The settings that have ended with the repository since this time, without readers and secrets. None if it has others now.
     pub async fn ended_settings(
         &self,
@@ -122,6 +212,7 @@ impl Resources {
                 }
             }
         }
+        obsolete.extend(self.obsolete_sections(&state).await?.into_iter().map(|name| (ENDED_SECTION, name)));
         let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
             for (kind, name) in &obsolete {
                 // The name may have been used and deleted again meanwhile.
@@ -276,9 +367,9 @@ impl State {
     }
 }
 
-/// The host names of images are for the repositories below the name, which stay.
+/// The host names of images are for the repositories below the name, which stay. A section ends with its stub.
 fn outlasting(repository: &Repository) -> Repository {
-    let mut left = Repository::default();
+    let mut left = repository.only_sections();
     left.settings
         .extend(repository.settings.get_key_value("hosts").map(|(key, hosts)| (key.clone(), hosts.clone())));
     left

@@ -1,6 +1,7 @@
 //! Reads the changes of the catalog's resources, and puts them into force at this core.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use gossamer_node::Chain;
@@ -19,6 +20,8 @@ use super::{Error, InForce, Resources, Withdrawals};
 /// How often a core asks a shared catalog for changes. They are in force everywhere within two seconds.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
+/// How long a look takes if the catalog is well.
+const LOOK_TAKES: Duration = Duration::from_millis(150);
 /// A catalog that is put back by more than this lacks uses of content, which a core must notice.
 const ADVANCE_EVERY: Duration = Duration::from_secs(30 * 60);
 
@@ -37,17 +40,16 @@ enum Found {
 
 impl Resources {
     /// Adopts the changes that other cores make. Never returns.
-    pub async fn follow(self: Arc<Self>) {
+    pub async fn follow(self: Arc<Self>, has_other_cores: impl Fn() -> bool) {
         let mut has_failed = false;
         let mut advanced = tokio::time::Instant::now();
         loop {
+            self.has_other_cores.store(has_other_cores(), Ordering::Relaxed);
             sleep(LOOK_EVERY).await;
             if advanced.elapsed() >= ADVANCE_EVERY {
                 advanced = tokio::time::Instant::now();
                 if let Err(error) = self.registry.advance_resources().await {
                     warn!(error = %Chain(&error), "Cannot write to the catalog, so putting back an earlier copy may go unnoticed");
-                } else if let Err(error) = self.forget_ended().await {
-                    warn!(error = %Chain(&error), "Cannot drop the settings of deleted repositories, will try again");
                 }
             }
             let refreshed = self.refresh().await;
@@ -55,6 +57,13 @@ impl Resources {
                 warn!(error = %Chain(error), "Cannot read the catalog's resources; the last known ones stay in force");
             }
             has_failed = refreshed.is_err();
+        }
+    }
+
+    /// Returns after the next look of all other cores, so that a name which was just reserved is so at each of them.
+    pub(super) async fn until_followed(&self) {
+        if self.has_other_cores.load(Ordering::Relaxed) {
+            sleep(LOOK_EVERY + LOOK_TAKES).await;
         }
     }
 
@@ -104,6 +113,7 @@ impl Resources {
 
         state.keys = state.wrapped.open(&self.wrapping(), &[&present.keys, learned]);
         let state = Arc::new(state);
+        self.registry.go_by(Arc::<State>::clone(&state));
         self.in_force.send_replace(InForce(Arc::clone(&state)));
         reading.can_continue = can_continue;
         Ok(state)

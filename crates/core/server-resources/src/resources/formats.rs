@@ -1,29 +1,24 @@
-//! The part of a repository's settings that its format keeps. It is read and written through the format's released
-//! calls, with the caller's rights, so there is no second copy and no second set of checks.
+//! Calls to formats, and the settings of plugins that keep their own. Those are read and written through the plugin's
+//! calls, with the caller's rights.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use futures::future::BoxFuture;
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::api;
-use gossamer_settings::MirrorKind;
-use gossamer_settings::calls::Shown;
+use gossamer_settings::calls::{Shown, Step};
 use gossamer_settings::images::Layout;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::mirrors::{self, Knowledge, Present};
-use super::{Error, Kind, upstreams};
+use super::mirrors::Knowledge;
+use super::values::{FormatValues, Values};
+use super::{Error, Kind};
 
-const SETTINGS: &str = "/settings";
-const RETENTION: &str = "/retention";
-
-/// The key of the URL among a format's settings.
-pub(super) const UPSTREAM: &str = "upstream";
-
-pub(super) type Values = BTreeMap<String, Value>;
+pub(super) const SETTINGS: &str = "/settings";
+pub(super) const RETENTION: &str = "/retention";
 
 /// Who has sent a request, and a way to call formats in their name.
 pub trait Client: Sync {
@@ -52,6 +47,7 @@ pub struct FormatCall<'a> {
     pub path: &'static str,
     /// An object with the parameters besides the repository.
     pub fields: Value,
+    pub step: Option<Step>,
 }
 
 /// A format's answer about its settings.
@@ -65,8 +61,6 @@ pub(super) struct FormatPart {
     keep: api::KeepRule,
     /// The pattern or the team whose clean-up the format applies, for lack of one of its own.
     pub(super) keeps_by: Option<String>,
-    /// See [`PutOptions::force`](super::PutOptions::force).
-    force: bool,
 }
 
 /// A change that the format has accepted in a dry run.
@@ -81,21 +75,10 @@ pub(super) struct FormatChange {
 
 impl FormatPart {
     pub(super) async fn read(client: &dyn Client, repository: RepositoryName) -> Result<Self, Error> {
-        Self::read_forcing(client, repository, false).await
-    }
-
-    pub(super) async fn read_forcing(
-        client: &dyn Client,
-        repository: RepositoryName,
-        force: bool,
-    ) -> Result<Self, Error> {
-        if force && MirrorKind::of(repository.as_str()).is_none() {
-            return Err(Error::invalid("only yum, ostree and mirror take --force"));
-        }
         let settings = read_settings(client, &repository).await?;
         let retention = find(client, &repository, RETENTION, json!({})).await?;
         let keeps_by = retention.get("inherited_from").and_then(Value::as_str).map(str::to_owned);
-        Ok(Self { settings, keep: keep_of(&retention)?, keeps_by, repository, force })
+        Ok(Self { settings, keep: keep_of(&retention)?, keeps_by, repository })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -113,26 +96,12 @@ impl FormatPart {
         self.settings.as_ref().map(|it| &it.settings)
     }
 
-    /// Completes what the catalog stores. A login for another origin than the format's URL has is not in use.
+    /// Completes what the catalog stores.
     pub(super) fn add_to(&self, document: &mut api::RepositoryResource) {
         document.keep = Some(self.keep.clone()).filter(|keep| *keep != api::KeepRule::default());
         document.revision = document.revision.take().map(|stored| format!("{stored}.{}", self.revision()));
-        let Some(Settings { mut settings, defaults, .. }) = self.settings.clone() else { return };
-        let url = settings.remove(UPSTREAM);
-        let mirror = MirrorKind::of(self.name());
-        let defaults = defaults.unwrap_or_default();
-        settings.retain(|key, value| !value.is_null() && defaults.get(key) != Some(value));
-        document.settings = settings;
-        match url {
-            Some(Value::String(url)) if mirror.is_some() => mirrors::add_url(document, url),
-            Some(Value::String(url)) => {
-                document
-                    .upstream
-                    .take_if(|it| upstreams::origin(&it.url).ok() != upstreams::origin(&url).ok());
-                document.upstream.get_or_insert_default().url = url;
-            }
-            Some(_) | None if mirror.is_some() => {}
-            Some(_) | None => document.upstream = None,
+        if let Some(Settings { settings, defaults, .. }) = self.settings.clone() {
+            FormatValues { values: settings, defaults: defaults.unwrap_or_default() }.add_to(document);
         }
     }
 
@@ -141,37 +110,20 @@ impl FormatPart {
         self.settings.as_ref().is_some_and(|it| it.defaults.is_some())
     }
 
-    /// The settings that the format is to have. `login` is the origin of the upstream that the catalog has.
+    /// The settings that the plugin is to have.
     pub(super) fn wanted_settings(
         &self,
         wanted: &api::RepositoryResource,
-        login: Option<&str>,
         knowledge: Knowledge,
-        notes: &mut Vec<String>,
     ) -> Result<Values, Error> {
-        let Some(stored) = &self.settings else {
+        let Some(Settings { settings, defaults, .. }) = self.settings.clone() else {
             if wanted.settings.is_empty() && wanted.upstream.is_none() {
                 return Ok(Values::new());
             }
             return Err(Error::invalid("its plugin has not joined, or has no such settings"));
         };
-        if let Some(kind) = MirrorKind::of(self.name()) {
-            let present = Present { settings: &stored.settings, login };
-            let settings =
-                kind.defaults().into_iter().chain(present.replaced_by(wanted, knowledge)?).collect();
-            notes.extend(present.note(wanted, &settings));
-            return Ok(settings);
-        }
-        let mut settings = stored.defaults.clone().ok_or_else(takes_none)?;
-        if wanted.settings.contains_key(UPSTREAM) {
-            return Err(Error::invalid("the upstream belongs in upstream.url, not in settings"));
-        }
-        if knowledge == Knowledge::Unknown {
-            settings.extend(super::migrations::later_format_settings(&stored.settings));
-        }
-        settings.extend(wanted.settings.clone());
-        settings.insert(UPSTREAM.to_owned(), json!(wanted.upstream.as_ref().map(|it| &it.url)));
-        Ok(settings)
+        let stored = FormatValues { values: settings, defaults: defaults.ok_or_else(takes_none)? };
+        stored.wanted(wanted, None, knowledge, &mut Vec::new())
     }
 
     /// Has the format check what differs. Changes nothing.
@@ -191,13 +143,7 @@ impl FormatPart {
         }
         after.keep = wanted.keep.clone().unwrap_or_default();
         if after.keep != self.keep {
-            let answer = self.put(client, RETENTION, json!({ "keep": after.keep, "dry_run": true })).await?;
-            after.keep = keep_of(&answer)?;
-            let count = answer.get("deleted").and_then(Value::as_array).map_or(0, Vec::len);
-            let name = self.name().trim_start_matches("artifacts/");
-            notes.extend(
-                (count > 0).then(|| format!("the clean-up of {name} deletes {count} versions or files")),
-            );
+            after.keep = checked_keep(client, &self.repository, &after.keep, notes).await?;
         }
         Ok(FormatChange { before: self, after, creates: false })
     }
@@ -208,14 +154,10 @@ impl FormatPart {
         present.zip(self.settings.as_ref()).is_some_and(|(present, read)| present.revision != read.revision)
     }
 
-    fn is_group(&self) -> bool {
-        let members = self.values().and_then(|values| values.get("includes")?.as_array());
-        members.is_some_and(|members| !members.is_empty())
-    }
-
     async fn put(&self, client: &dyn Client, path: &'static str, fields: Value) -> Result<Value, Error> {
-        let fields = with_force(fields, self.force && path == SETTINGS);
-        client.call(FormatCall { method: "PUT", repository: &self.repository, path, fields }).await
+        client
+            .call(FormatCall { method: "PUT", repository: &self.repository, path, fields, step: None })
+            .await
     }
 }
 
@@ -234,11 +176,7 @@ impl FormatChange {
     ) -> Result<Vec<String>, Error> {
         let Self { before, after, creates } = self;
         let mut warnings = Vec::new();
-        // The format has checked the clean-up for a repository that is no group yet, and would refuse it for an empty group.
-        let keep_comes_first = after.is_group() && !before.is_group();
-        if keep_comes_first {
-            self.save_keep(client, has_changed).await?;
-        }
+
         if let Some(Settings { settings, revision, .. }) = &after.settings
             && (*creates || before.values() != after.values())
         {
@@ -250,18 +188,11 @@ impl FormatChange {
             warnings = serde_json::from_value::<Settings>(answer?).map(|it| it.warnings).unwrap_or_default();
             *has_changed = true;
         }
-        if !keep_comes_first {
-            self.save_keep(client, has_changed).await?;
-        }
-        Ok(warnings)
-    }
-
-    async fn save_keep(&self, client: &dyn Client, has_changed: &mut bool) -> Result<(), Error> {
-        if self.before.keep != self.after.keep {
-            self.after.put(client, RETENTION, json!({ "keep": self.after.keep })).await?;
+        if before.keep != after.keep {
+            after.put(client, RETENTION, json!({ "keep": after.keep })).await?;
             *has_changed = true;
         }
-        Ok(())
+        Ok(warnings)
     }
 }
 
@@ -270,12 +201,20 @@ async fn read_settings(client: &dyn Client, repository: &RepositoryName) -> Resu
     Ok(serde_json::from_value(answer).ok())
 }
 
-/// Only the plugins of mirrors know this parameter.
-fn with_force(mut fields: Value, force: bool) -> Value {
-    if force && let Some(fields) = fields.as_object_mut() {
-        fields.insert("force".to_owned(), true.into());
-    }
-    fields
+/// The rule as the format would store it.
+pub(super) async fn checked_keep(
+    client: &dyn Client,
+    repository: &RepositoryName,
+    rule: &api::KeepRule,
+    notes: &mut Vec<String>,
+) -> Result<api::KeepRule, Error> {
+    let fields = json!({ "keep": rule, "dry_run": true });
+    let answer =
+        client.call(FormatCall { method: "PUT", repository, path: RETENTION, fields, step: None }).await?;
+    let count = answer.get("deleted").and_then(Value::as_array).map_or(0, Vec::len);
+    let name = repository.as_str().trim_start_matches("artifacts/");
+    notes.extend((count > 0).then(|| format!("the clean-up of {name} deletes {count} versions or files")));
+    keep_of(&answer)
 }
 
 /// Null if the plugin has no such call.
@@ -285,7 +224,7 @@ async fn find(
     path: &'static str,
     fields: Value,
 ) -> Result<Value, Error> {
-    match client.call(FormatCall { method: "GET", repository, path, fields }).await {
+    match client.call(FormatCall { method: "GET", repository, path, fields, step: None }).await {
         Err(Error::Format(404 | 405 | 501, ..)) => Ok(Value::Null),
         answer => answer,
     }
@@ -300,6 +239,6 @@ fn keep_of(answer: &Value) -> Result<api::KeepRule, Error> {
     }
 }
 
-fn takes_none() -> Error {
+pub(super) fn takes_none() -> Error {
     Error::Conflict("its plugin does not answer these calls as a format does".to_owned())
 }

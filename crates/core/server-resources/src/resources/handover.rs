@@ -44,7 +44,7 @@ impl Resources {
         let mut unseen = Vec::new();
         for name in gained {
             if unseen.len() < NAMED_MAX
-                && !self.registry.has_rule_in_format(&name).await?
+                && !next.sections(&name).has_own_rule()
                 && !self.is_snapshot(&name).await?
             {
                 unseen.push(name.trim_start_matches("artifacts/").to_owned());

@@ -3,8 +3,11 @@
 use std::sync::Arc;
 
 use gossamer_registry::clean_up::KeepRules;
+use gossamer_registry::clean_up::calls::Inherited;
 use gossamer_registry::immutable::ImmutableRules;
 use gossamer_server_api::api;
+use gossamer_settings::Sections;
+use gossamer_settings::calls::Record as PluginRecord;
 use gossamer_settings::images::Layout;
 
 use super::aspects::Aspect;
@@ -32,6 +35,34 @@ impl InForce {
     /// The same for the other servers that its upstream leads to.
     pub fn logins(&self, repository: &str) -> Vec<api::UpstreamSettings> {
         self.0.repository(repository).map(|it| it.opened_logins(repository, &self.0.keys)).unwrap_or_default()
+    }
+
+    pub fn sections(&self, repository: &str) -> &Sections {
+        self.0.sections(repository)
+    }
+
+    /// What the repository's plugin goes by.
+    pub fn for_plugin(&self, repository: &str) -> PluginRecord {
+        let rules = self.0.wide_keep_rules();
+        let inherited = if rules.forbids_deletes { None } else { rules.inherited(repository) };
+        PluginRecord {
+            sections: self.sections(repository).clone(),
+            inherited: inherited.map(|(from, keep)| Inherited { from: from.to_owned(), keep: keep.clone() }),
+        }
+    }
+
+    /// The long names of the groups of all formats.
+    pub fn groups(&self) -> impl Iterator<Item = &str> {
+        self.0.repositories_with(Aspect::Group).map(|(name, _)| name)
+    }
+
+    /// One sentence for each repository whose format's settings cannot be read.
+    pub fn damaged_settings(&self) -> Vec<String> {
+        let damaged = self.0.repositories_with(Aspect::Damaged);
+        let sentence = |(name, reason): (&str, &str)| {
+            format!("the settings of {} cannot be read: {reason}", name.trim_start_matches("artifacts/"))
+        };
+        damaged.filter_map(|(name, it)| Some((name, it.sections.damage()?))).map(sentence).collect()
     }
 
     pub fn guards(&self) -> Arc<gossamer_guards::GuardSet> {

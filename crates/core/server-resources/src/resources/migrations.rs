@@ -8,11 +8,11 @@ use gossamer_settings::MirrorKind;
 use gossamer_settings::images::ImageSettings;
 use serde_json::Value;
 
-use super::formats::Values;
 use super::stamp::Stamp;
 use super::state::State;
 use super::upgrading::{CARRIED, mark_of_login};
 use super::upstreams::origin;
+use super::values::Values;
 use super::{Document, Kind};
 
 /// The first release that exports plugins, the settings of mirrors and of images, and all switches of guards.
@@ -52,7 +52,7 @@ pub(super) fn migrate(file: &mut [Document], stamp: Option<&Stamp>, present: &St
     kinds
 }
 
-/// The present settings of a format that an incomplete file leaves alone. They are known only once its plugin is asked.
+/// The present settings of a format that an incomplete file leaves alone.
 pub(super) fn later_format_settings(present: &Values) -> Option<(String, Value)> {
     present.get(LATER_FORMAT_KEY).map(|value| (LATER_FORMAT_KEY.to_owned(), value.clone()))
 }

@@ -8,8 +8,8 @@ use gossamer_server_api::api;
 use serde_json::{Value, json};
 
 use super::Error;
-use super::formats::{UPSTREAM, Values};
 use super::upstreams::{has_no_path, is_only_url, origin};
+use super::values::{UPSTREAM, Values};
 
 /// What the author of a resource knew of the mirror.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,17 +1,19 @@
 //! Reads resources for the admin API, and decides who may see which.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_registry::clean_up::is_wide;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::api;
-use gossamer_settings::MirrorKind;
+use gossamer_settings::Form;
 use serde_json::{Map, Value};
 
+use super::aspects::Aspect;
 use super::draft::UNSET;
 use super::formats::{Client, FormatPart};
-use super::repositories::{Repository, is_of_format, parse_name};
+use super::repositories::{Repository, format_values, is_of_format, parse_name};
+use super::state::State;
 use super::view::View;
 use super::{Document, Error, Kind, Resources};
 
@@ -33,13 +35,13 @@ impl Resources {
             .ok_or_else(|| Error::unknown(kind, name))
     }
 
-    /// Like [`list`](Self::list), with what formats keep.
+    /// Like [`list`](Self::list), with what plugins keep themselves.
     pub async fn list_whole(&self, client: &dyn Client, kind: Kind) -> Result<Vec<Document>, Error> {
         let documents = self.list(client.principal(), kind).await?;
         if kind == Kind::Repository { self.with_formats(client, documents).await } else { Ok(documents) }
     }
 
-    /// Like [`get`](Self::get), with what a format keeps. Every name has the settings of a repository.
+    /// Like [`get`](Self::get), with what a plugin keeps itself. Every name has the settings of a repository.
     pub async fn get_whole(&self, client: &dyn Client, kind: Kind, name: &str) -> Result<Document, Error> {
         let principal = client.principal();
         if kind == Kind::Guard {
@@ -69,6 +71,7 @@ impl Resources {
             shown.name = name.to_owned();
             shown.keep = self.stored_repository(name).await?.keep;
             if shown.keep.is_some()
+                && !is_of_format(name)
                 && self.access.may_on_whole(principal, Action::Pull, &parse_name(name)?).await
             {
                 return Ok(Document::Repository(Box::new(shown)));
@@ -137,9 +140,14 @@ impl Resources {
     }
 
     async fn visible(&self, principal: &Principal, documents: Vec<Document>) -> Vec<Document> {
+        // Asking about each of many repositories takes most of an export's time.
+        let sees_all_repositories = self.access.may_observe(principal).await;
         let mut visible = Vec::new();
         for document in documents {
-            if self.may_see(principal, document.kind(), document.name()).await {
+            let (kind, name) = (document.kind(), document.name());
+            if (kind == Kind::Repository && sees_all_repositories)
+                || self.may_see(principal, kind, name).await
+            {
                 visible.push(document);
             }
         }
@@ -229,12 +237,9 @@ impl Resources {
         }
     }
 
-    /// Without what its format keeps.
+    /// Without what a plugin keeps itself.
     pub(super) async fn stored_repository(&self, name: &str) -> Result<Box<api::RepositoryResource>, Error> {
-        match self.read(|view| view.document(Kind::Repository, name)).await? {
-            Some(Document::Repository(stored)) => Ok(stored),
-            Some(_) | None => Ok(Box::new(Repository::default().document(name, Some(UNSET.to_owned())))),
-        }
+        Ok(self.refresh().await?.shown(name))
     }
 
     pub(super) async fn whole_repository(
@@ -242,22 +247,38 @@ impl Resources {
         client: &dyn Client,
         name: &str,
     ) -> Result<Box<api::RepositoryResource>, Error> {
-        Ok(self.with_format_part(client, name).await?.0)
+        let state = self.refresh().await?;
+        let mut document = state.shown(name);
+        self.complete_repository(client, &state, &mut document).await?;
+        Ok(document)
     }
 
-    async fn with_format_part(
+    /// Returns what a plugin keeps itself.
+    async fn complete_repository(
         &self,
         client: &dyn Client,
-        name: &str,
-    ) -> Result<(Box<api::RepositoryResource>, Option<FormatPart>), Error> {
-        let mut document = self.stored_repository(name).await?;
-        if !is_of_format(name) {
-            return Ok((document, None));
+        state: &State,
+        document: &mut api::RepositoryResource,
+    ) -> Result<Option<FormatPart>, Error> {
+        let name = document.name.clone();
+        if !is_of_format(&name) {
+            return Ok(None);
+        } else if !self.is_of_records(&name) {
+            let part = FormatPart::read(client, parse_name(&name)?).await;
+            let part = part.map_err(|error| error.about(Kind::Repository, &name))?;
+            part.add_to(document);
+            return Ok(Some(part));
         }
-        let part = FormatPart::read(client, parse_name(name)?).await;
-        let part = part.map_err(|error| error.about(Kind::Repository, name))?;
-        part.add_to(&mut document);
-        Ok((document, Some(part)))
+        let sections = state.sections(&name);
+        if let Some(reason) = sections.damage() {
+            let damaged =
+                format!("its settings cannot be read, so replace them as `gossamer doctor` says: {reason}");
+            return Err(Error::Conflict(damaged).about(Kind::Repository, &name));
+        } else if sections.content.is_none() {
+            format_values(Form::of_content(&name), None).add_to(document);
+        }
+        self.hide_members(client.principal(), &mut document.settings).await;
+        Ok(None)
     }
 
     /// Like [`whole_repository`](Self::whole_repository), with what it inherits.
@@ -266,14 +287,16 @@ impl Resources {
         client: &dyn Client,
         name: &str,
     ) -> Result<Box<api::RepositoryResource>, Error> {
-        let (mut document, part) = self.with_format_part(client, name).await?;
+        let state = self.refresh().await?;
+        let mut document = state.shown(name);
+        let part = self.complete_repository(client, &state, &mut document).await?;
         if is_wide(name) {
             return Ok(document);
         }
-        let state = self.in_force().0;
         let is_group = state.layout.group(name).is_some() || state.layout.group_of(name).is_some();
         let keeps_by = match part {
             Some(part) => part.keeps_by,
+            None if is_of_format(name) => self.keeps_by(client, name).await?,
             None if document.keep.is_some() || is_group || self.is_snapshot(name).await? => None,
             None => state.wide_keep_rules().inherited(name).map(|(from, _)| from.to_owned()),
         };
@@ -281,24 +304,39 @@ impl Resources {
         Ok(document)
     }
 
-    /// Fails if a format is down, since a list without its repositories would have `apply --prune` reset them.
+    /// Fails if any settings are not known, since a list without them would have `apply` reset them.
     async fn with_formats(&self, client: &dyn Client, stored: Vec<Document>) -> Result<Vec<Document>, Error> {
-        let mut names: BTreeSet<_> = stored.iter().map(|document| document.name().to_owned()).collect();
-        for name in self.set_in_formats().await? {
-            if self.may_see(client.principal(), Kind::Repository, &name).await {
-                names.insert(name);
+        let state = self.in_force().0;
+        let with_settings = self.set_in_formats(&state).await?;
+        let mut documents = BTreeMap::new();
+        for document in stored {
+            let Document::Repository(document) = document else { continue };
+            let has_more = state.repository(&document.name).is_none_or(Repository::has_more_than_sections);
+            if has_more || with_settings.contains(&document.name) {
+                documents.insert(document.name.clone(), document);
             }
         }
-        let mut documents = Vec::new();
-        for name in names {
-            documents.push(Document::Repository(self.whole_repository(client, &name).await?));
+        // These may say nothing so far.
+        let damaged = state.repositories_with(Aspect::Damaged).map(|(name, _)| name);
+        let of_plugins = with_settings.iter().map(String::as_str).filter(|name| !self.is_of_records(name));
+        for name in damaged.filter(|name| with_settings.contains(*name)).chain(of_plugins).collect::<Vec<_>>()
+        {
+            if self.may_see(client.principal(), Kind::Repository, name).await {
+                documents.insert(name.to_owned(), state.shown(name));
+            }
         }
-        documents.retain(|document| !document.is_only_name());
-        Ok(documents)
+        let mut whole = Vec::new();
+        for mut document in documents.into_values() {
+            self.complete_repository(client, &state, &mut document).await?;
+            whole.push(Document::Repository(document));
+        }
+        whole.retain(|document| !document.is_only_name());
+        Ok(whole)
     }
 
-    /// The repositories that have a part in which formats keep settings. Those of a snapshot never change.
-    pub(super) async fn set_in_formats(&self) -> Result<BTreeSet<String>, Error> {
+    /// The repositories of installed formats that have settings, in their records or in a part. Those of a snapshot never
+    /// change, and are left out.
+    pub(super) async fn set_in_formats(&self, state: &State) -> Result<BTreeSet<String>, Error> {
         let formats = self.formats();
         let mut names = BTreeSet::new();
         let mut snapshots = BTreeSet::new();
@@ -309,14 +347,17 @@ impl Resources {
             after = last.name.to_string();
             for stored in rows.iter().map(|row| &row.name) {
                 let Some((repository, part)) = stored.as_str().rsplit_once('/') else { continue };
-                let declared = self.access.part(stored).and_then(|part| Some(part.settings()?.0));
                 let is_known = stored.plugin().is_some_and(|format| formats.contains(format.as_str()));
-                let has_properties = MirrorKind::of(repository).is_some_and(|kind| kind.part() == part);
-                let has_settings =
-                    part == "gossamer.retention" || has_properties || declared.as_ref() == Some(stored);
+                let is_declared = || {
+                    self.access.part(stored).and_then(|part| Some(part.settings()?.0)).as_ref()
+                        == Some(stored)
+                };
                 if part == "gossamer.snapshot" {
                     snapshots.insert(repository.to_owned());
-                } else if is_known && has_settings && parse_name(repository).is_ok() {
+                } else if is_known
+                    && (!state.sections(repository).is_empty() || is_declared())
+                    && parse_name(repository).is_ok()
+                {
                     names.insert(repository.to_owned());
                 }
             }

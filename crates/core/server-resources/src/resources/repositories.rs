@@ -1,14 +1,12 @@
-//! What the catalog stores of a repository's settings, and who may change which.
-//!
-//! A format keeps the URL of its upstream, its clean-up and its other settings itself: see `formats`.
+//! The record of a repository, a pattern or a team, and who may change what in it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
 use gossamer_registry::clean_up::is_wide;
 use gossamer_server_api::api;
-use gossamer_settings::MirrorKind;
 use gossamer_settings::images::ImageSettings;
+use gossamer_settings::{Form, MirrorKind, Sections, Setting};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -18,6 +16,7 @@ use super::readers::without_widening;
 use super::secrets::Keyring;
 use super::state::{Kind, Record};
 use super::upstreams::{Upstream, is_only_url, origin};
+use super::values::FormatValues;
 use super::{Document, Error, checks, images};
 
 /// A bundle of a hundred authorities fits.
@@ -37,8 +36,13 @@ pub(super) struct Repository {
     /// For the other servers that the upstream leads to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     logins: Vec<Upstream>,
+    /// The clean-up of images, a pattern or a team.
     pub(super) keep: Option<api::KeepRule>,
+    /// Those of images.
     pub(super) settings: BTreeMap<String, Value>,
+    /// The settings and the clean-up of a format's repository.
+    #[serde(skip_serializing_if = "Sections::is_empty")]
+    pub(super) sections: Sections,
 }
 
 /// What a caller may do in one repository.
@@ -60,9 +64,19 @@ pub(super) fn parse_name(name: &str) -> Result<RepositoryName, Error> {
     Ok(parsed)
 }
 
-/// The resource in a record of a backup's catalog, without its secrets.
+/// The resource in a record of a backup's catalog, without its secrets and its sections.
 pub fn repository_of_record(name: &str, record: &str) -> serde_json::Result<api::RepositoryResource> {
     Ok(serde_json::from_str::<Repository>(record)?.document(name, None))
+}
+
+pub fn sections_of_record(record: &str) -> serde_json::Result<Sections> {
+    Ok(serde_json::from_str::<Repository>(record)?.sections)
+}
+
+/// Settings that cannot be read have no values to show.
+pub(super) fn format_values(form: Form, setting: Option<&Setting>) -> FormatValues {
+    let values = setting.and_then(|setting| form.shown(setting).ok()).unwrap_or_else(|| form.defaults());
+    FormatValues { values: values.into_iter().collect(), defaults: form.defaults().into_iter().collect() }
 }
 
 // === impl Repository ===
@@ -128,6 +142,48 @@ impl Repository {
         !is_of_format(name) && (self.upstream.is_some() || self.of_images().is_group())
     }
 
+    /// With nothing but its sections, which change and end by other means than the rest.
+    pub(super) fn only_sections(&self) -> Self {
+        Self { sections: self.sections.clone(), ..Self::default() }
+    }
+
+    pub(super) fn without_sections(&self) -> Self {
+        let Self { readers, upstream, logins, keep, settings, sections: _ } = self;
+        Self {
+            readers: readers.clone(),
+            upstream: upstream.clone(),
+            logins: logins.clone(),
+            keep: keep.clone(),
+            settings: settings.clone(),
+            sections: Sections::default(),
+        }
+    }
+
+    /// Whether it says more than its sections do.
+    pub(super) fn has_more_than_sections(&self) -> bool {
+        self.without_sections() != Self::default()
+    }
+
+    /// The resource. None if it only says that a format's repository has the defaults.
+    pub(super) fn whole_document(
+        &self,
+        name: &str,
+        revision: Option<String>,
+    ) -> Option<api::RepositoryResource> {
+        let mut document = self.document(name, revision);
+        if let Some(section) = &self.sections.content {
+            format_values(Form::of_content(name), Some(&section.setting)).add_to(&mut document);
+        }
+        if let Some(section) = &self.sections.clean_up {
+            document.keep =
+                section.setting.keep().ok().filter(|rule| **rule != api::KeepRule::default()).cloned();
+        }
+        let says_something =
+            document.upstream.is_some() || document.keep.is_some() || !document.settings.is_empty();
+        (says_something || self.has_more_than_sections()).then_some(document)
+    }
+
+    /// Without its sections.
     pub(super) fn document(&self, name: &str, revision: Option<String>) -> api::RepositoryResource {
         let mut document = api::RepositoryResource::default();
         document.name = name.to_owned();
@@ -153,7 +209,7 @@ impl Draft<'_> {
         let name = wanted.name.as_str();
         parse_name(name)?;
         let state = self.view().state;
-        let present = state.repository(name).cloned().unwrap_or_default();
+        let present = state.repository(name).map(Repository::without_sections).unwrap_or_default();
         let upstream = |wanted: &api::UpstreamSettings| {
             Upstream::of(name, wanted, present.server(&origin(&wanted.url)?), &state.keys)
         };
@@ -187,20 +243,21 @@ impl Draft<'_> {
         self.store_repository(caller, name, repository)
     }
 
+    /// Replaces all but its sections.
     pub(super) fn store_repository(
         &mut self,
         caller: &Caller<'_>,
         name: &str,
         repository: Repository,
     ) -> Result<(), Error> {
-        let record = repository.into_record();
-        let bytes = record.as_ref().map_or(0, |record| record.text().len());
+        let bytes = size(&repository);
         if bytes > BYTES_MAX {
             return Err(Error::invalid(format!("its settings can have {BYTES_MAX} bytes at most")));
         }
-        let stored = self.view().state.entry(Kind::Repository, name);
-        let grows = bytes > stored.map_or(0, |entry| entry.record.text().len());
-        self.set(Kind::Repository, name, record);
+        let stored = self.view().state.repository(name);
+        let grows = bytes > stored.map_or(0, size);
+        let sections = stored.map(|stored| stored.sections.clone()).unwrap_or_default();
+        self.set(Kind::Repository, name, Repository { sections, ..repository }.into_record());
         if grows && !caller.is_administrator {
             self.grown.push(name.to_owned());
         }
@@ -215,18 +272,12 @@ impl Draft<'_> {
         let state = self.view().state;
         let shares = state.shares();
         let team_of = |name: &str| Kind::Guard.team(name, &shares);
-        for team in self.grown.iter().map(|name| team_of(name)).collect::<BTreeSet<_>>() {
-            let mut sizes = Vec::new();
-            for kind in [Kind::Repository, Kind::Guard] {
-                let records = match &team {
-                    Some(team) => state.of_team(kind, team, self.formats),
-                    None => state
-                        .of_kind(kind)
-                        .filter(|(name, _)| !is_wide(name) && team_of(name).is_none())
-                        .collect(),
-                };
-                sizes.extend(records.values().map(|record| record.text().len()));
-            }
+        for team in state.teams_of(&self.grown) {
+            let records = |kind| state.of_team_or_none(kind, team.as_deref(), self.formats).into_values();
+            let mut sizes: Vec<_> =
+                records(Kind::Repository).filter_map(Record::as_repository).map(size).collect();
+            sizes.retain(|size| *size > 0);
+            sizes.extend(records(Kind::Guard).map(|record| record.text().len()));
             // The settings of deleted repositories take room until they can no longer be brought back.
             let mut bytes: usize = sizes.iter().sum();
             for kind in [ENDED_GUARD, ENDED_SETTINGS] {
@@ -281,6 +332,11 @@ impl Draft<'_> {
         }
         Ok(())
     }
+}
+
+/// In bytes. Sections have limits of their own.
+fn size(repository: &Repository) -> usize {
+    repository.without_sections().into_record().map_or(0, |record| record.text().len())
 }
 
 fn check_for_images(wanted: &api::RepositoryResource) -> Result<(), Error> {

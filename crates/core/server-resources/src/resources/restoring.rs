@@ -6,7 +6,7 @@ use super::repositories::is_of_format;
 use super::{Client, Document, Error, Resources};
 
 impl Resources {
-    /// Stores [ended settings](Self::ended_settings) with the client's rights, after the format has got its own settings back. Readers stay removed, since
+    /// Stores [ended settings](Self::ended_settings) with the client's rights, after the sections have come back with their stubs. Readers stay removed, since
     /// access comes back only by a new grant. Returns whether the upstream had a login, which is lost.
     pub async fn restore_settings(
         &self,

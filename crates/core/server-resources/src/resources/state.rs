@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_guards::{Guard, GuardSet, Scope};
+use gossamer_registry::clean_up::is_wide;
 use gossamer_registry::immutable::ImmutableRules;
 use gossamer_registry::management::{ResourceRow, ResourceUpdate, ResourcesVersion, TeamShares};
 use gossamer_server_access::access::managed::{DISABLED, Managed};
@@ -319,6 +320,31 @@ impl State {
         }
         let near = starts.into_iter().flat_map(|start| self.starting_with(kind, start));
         near.filter(|(name, _)| kind.team(name, &shares).as_deref() == Some(team)).collect()
+    }
+
+    /// Like [`of_team`](Self::of_team), or else those of the repositories that no team owns.
+    pub(super) fn of_team_or_none(
+        &self,
+        kind: Kind,
+        team: Option<&str>,
+        formats: &BTreeSet<String>,
+    ) -> BTreeMap<&str, &Record> {
+        if let Some(team) = team {
+            return self.of_team(kind, team, formats);
+        }
+        let shares = self.shares();
+        self.of_kind(kind)
+            .filter(|(name, _)| !is_wide(name) && Kind::Guard.team(name, &shares).is_none())
+            .collect()
+    }
+
+    /// The teams that have these repositories or patterns.
+    pub(super) fn teams_of(&self, names: &[String]) -> BTreeSet<Option<String>> {
+        if names.is_empty() {
+            return BTreeSet::new();
+        }
+        let shares = self.shares();
+        names.iter().map(|name| Kind::Guard.team(name, &shares)).collect()
     }
 
     fn with(&self, aspect: Aspect) -> impl Iterator<Item = &Key> {

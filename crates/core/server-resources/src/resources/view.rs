@@ -3,6 +3,8 @@
 use gossamer_server_api::api;
 use serde_json::{Value, json};
 
+use super::draft::UNSET;
+use super::repositories::Repository;
 use super::state::{Kind, Record, State};
 use super::{Error, webhooks};
 
@@ -98,7 +100,7 @@ impl Document {
         }
     }
 
-    /// The catalog's. That of a format follows it after a dot.
+    /// The catalog's. That of a plugin which keeps its own settings follows it after a dot.
     pub(super) fn revision(&self) -> Option<&str> {
         match self {
             Self::User(user) => user.revision.as_deref(),
@@ -167,6 +169,18 @@ impl Document {
     }
 }
 
+// === impl State ===
+
+impl State {
+    /// Every name has the settings of a repository.
+    pub(super) fn shown(&self, name: &str) -> Box<api::RepositoryResource> {
+        match (View { state: self }).document(Kind::Repository, name) {
+            Some(Document::Repository(stored)) => stored,
+            Some(_) | None => Box::new(Repository::default().document(name, Some(UNSET.to_owned()))),
+        }
+    }
+}
+
 // === impl View ===
 
 impl View<'_> {
@@ -176,7 +190,7 @@ impl View<'_> {
         Some(match &*entry.record {
             Record::Unreadable => return None,
             Record::Plugin(it) => Document::Plugin(Box::new(it.document(name, revision))),
-            Record::Repository(it) => Document::Repository(Box::new(it.document(name, revision))),
+            Record::Repository(it) => Document::Repository(Box::new(it.whole_document(name, revision)?)),
             Record::Webhook(it) => Document::Webhook(Box::new(it.document(name, revision))),
             Record::Guard(it) => Document::Guard(Box::new(api::GuardResource { revision, ..*it.clone() })),
             Record::User(it) => Document::User(it.document(name, revision)?),

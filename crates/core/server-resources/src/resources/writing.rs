@@ -1,12 +1,18 @@
-//! Writes resources to the catalog and to formats. Both check all of them before either stores anything.
+//! Writes resources: formats check what concerns them, and then one transaction stores all of them.
+//!
+//! Only a plugin that keeps its own settings is written to afterwards.
 
 use gossamer_server_api::api;
+use gossamer_settings::MirrorKind;
 
+use super::Committed;
 use super::applying::Applying;
 use super::draft::{Caller, Draft};
 use super::formats::{Client, FormatChange, FormatPart};
 use super::mirrors::Knowledge;
+use super::planning::{Planning, SectionChange};
 use super::repositories::{is_of_format, parse_name};
+use super::state::State;
 use super::users::Passwords;
 use super::webhooks::has_secret_url;
 use super::{Document, Error, Kind, Request, Resources, migrations};
@@ -24,6 +30,15 @@ pub struct PutOptions {
 pub(super) enum Writing<'a> {
     Put(PutOptions),
     Apply(&'a Applying<'a>),
+}
+
+/// What the formats have accepted of a write.
+#[derive(Default)]
+struct Plan {
+    sections: Vec<SectionChange>,
+    /// For the plugins that keep their own settings, each also as a change of the whole resource.
+    of_plugins: Vec<(FormatChange, api::ResourceChange)>,
+    notes: Vec<String>,
 }
 
 impl Resources {
@@ -60,16 +75,24 @@ impl Resources {
         for guard in &guards {
             client.check_guard(guard).await.map_err(|error| error.about(Kind::Guard, &guard.name))?;
         }
-        let mut planned = Vec::new();
-        let mut notes = Vec::new();
+        let mut plan = Plan::default();
+        let state = self.refresh().await?;
         for repository in repositories {
-            let plan = self.plan(client, repository, writing, &mut notes).await;
-            planned.extend(plan.map_err(|error| error.about(Kind::Repository, &repository.name))?);
+            let planned = self.plan((client, &state), repository, writing, &mut plan).await;
+            planned.map_err(|error| error.about(Kind::Repository, &repository.name))?;
         }
+        let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| {
+            edit(draft, caller)?;
+            draft.put_checked(caller, &plan.sections)
+        };
         let mut checked = None;
         if let Some(applying) = applying {
+            if !plan.sections.is_empty() {
+                tried = self.change(Request { is_dry_run: true, ..request }, &edit).await?;
+            }
             let mut whole = tried.clone();
-            planned.iter().for_each(|(_, described)| add_to_report(&mut whole, described.clone()));
+            self.hide_members_in(client.principal(), &mut whole.changes).await;
+            plan.of_plugins.iter().for_each(|(_, described)| add_to_report(&mut whole, described.clone()));
             checked =
                 Some(self.check_undoing(applying, wanted, &whole.changes, &client.principal().name()).await?);
             request.planned = Some(&tried.changes);
@@ -77,23 +100,10 @@ impl Resources {
         if !is_dry_run {
             self.record_names_of_leaving_members(client, &tried).await?;
         }
-        // The catalog comes first, because a format needs the leave to reach its upstream.
-        let mut report = self.change(request, &edit).await?;
-        report.notes.extend(notes);
+        let committed = self.commit(request, &edit).await?;
+        let mut report = self.complete(client, committed, plan, is_dry_run).await?;
         for guard in guards {
             report.notes.extend(client.guard_warnings(guard).await);
-        }
-        let mut has_changed = !report.changes.is_empty();
-        for (change, described) in planned {
-            if !is_dry_run {
-                let made = change.make(client, &mut has_changed).await;
-                match made.map_err(|error| error.about(Kind::Repository, change.before.name())) {
-                    Ok(warnings) => report.notes.extend(warnings),
-                    Err(error) if has_changed => return Err(Error::Partial(Box::new(error))),
-                    Err(error) => return Err(error),
-                }
-            }
-            add_to_report(&mut report, described);
         }
         if let Some((applying, checked)) = applying.zip(checked) {
             if let Some(entry) = checked.applied.filter(|_| !is_dry_run) {
@@ -104,53 +114,105 @@ impl Resources {
         Ok(report)
     }
 
+    /// What follows the transaction.
+    async fn complete(
+        &self,
+        client: &dyn Client,
+        Committed { mut report, sections }: Committed,
+        plan: Plan,
+        is_dry_run: bool,
+    ) -> Result<api::ResourceChanges, Error> {
+        self.hide_members_in(client.principal(), &mut report.changes).await;
+        report.notes.extend(plan.notes);
+        if !is_dry_run {
+            report.notes.extend(plan.sections.into_iter().flat_map(|change| change.warnings));
+        }
+        report.notes.extend(self.settle(client, &sections).await);
+        let mut has_changed = !report.changes.is_empty();
+        for (change, described) in plan.of_plugins {
+            if !is_dry_run {
+                let made = change.make(client, &mut has_changed).await;
+                match made.map_err(|error| error.about(Kind::Repository, change.before.name())) {
+                    Ok(warnings) => report.notes.extend(warnings),
+                    Err(error) if has_changed => return Err(Error::Partial(Box::new(error))),
+                    Err(error) => return Err(error),
+                }
+            }
+            add_to_report(&mut report, described);
+        }
+        Ok(report)
+    }
+
     async fn store_keys_for_urls(&self, wanted: &[Document]) -> Result<(), Error> {
         let is_needed =
             wanted.iter().any(|it| matches!(it, Document::Webhook(webhook) if has_secret_url(webhook)));
         if is_needed { self.store_keys().await } else { Ok(()) }
     }
 
-    /// What the repository's format would change, and that change as a part of the whole resource.
+    /// Adds what is to become of one repository besides what the draft decides.
     async fn plan(
+        &self,
+        (client, state): (&dyn Client, &State),
+        wanted: &api::RepositoryResource,
+        writing: Writing<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), Error> {
+        let name = wanted.name.as_str();
+        if !is_of_format(name) {
+            plan.notes.extend(self.notes_on_images(client, wanted, &state.shown(name)).await?);
+            return Ok(());
+        }
+        let (mut options, applying) = match writing {
+            Writing::Put(options) => (options, None),
+            Writing::Apply(applying) => (PutOptions::default(), Some(applying)),
+        };
+        if options.force && MirrorKind::of(name).is_none() {
+            return Err(Error::invalid("only yum, ostree and mirror take --force"));
+        }
+        options.create = options.create && !self.has_parts(name).await?;
+        let knowledge = match applying {
+            _ if wanted.revision.as_ref().is_some_and(|revision| !revision.is_empty()) => Knowledge::Present,
+            Some(applying) if migrations::is_complete(applying.stamp.as_ref()) => Knowledge::Exported,
+            Some(_) | None => Knowledge::Unknown,
+        };
+        if self.is_of_records(name) {
+            let is_dry_run = applying.is_some_and(|applying| applying.is_dry_run);
+            let planning = Planning { client, state, wanted, knowledge, options, is_dry_run };
+            plan.sections.extend(self.plan_sections(planning, &mut plan.notes).await?);
+            return Ok(());
+        }
+        let part = FormatPart::read(client, parse_name(name)?).await?;
+        let expected = wanted.revision.as_ref().and_then(|revision| revision.split_once('.'));
+        if expected.is_some_and(|(_, expected)| expected != part.revision()) {
+            return Err(Error::outdated(Kind::Repository, name));
+        }
+        let settings = part.wanted_settings(wanted, knowledge)?;
+        let mut change = part.plan(client, wanted, settings, &mut plan.notes).await?;
+        change.creates = options.create && change.before.is_writable();
+        if change.creates || !change.is_empty() {
+            let described = describe(&change, state.shown(name), Box::new(wanted.clone()));
+            plan.of_plugins.push((change, described));
+        }
+        Ok(())
+    }
+
+    /// Also for a pattern or a team.
+    async fn notes_on_images(
         &self,
         client: &dyn Client,
         wanted: &api::RepositoryResource,
-        writing: Writing<'_>,
-        notes: &mut Vec<String>,
-    ) -> Result<Option<(FormatChange, api::ResourceChange)>, Error> {
-        let stored = self.stored_repository(&wanted.name).await?;
-        if !is_of_format(&wanted.name) {
-            if wanted.upstream.is_some() && stored.upstream.is_none() {
-                self.check_new_cache(&wanted.name).await?;
-            }
-            notes.extend(self.note_on_opened(wanted, &stored).await?);
-            notes.extend(self.plan_images(client.principal(), wanted, &stored).await?);
-            if wanted.keep != stored.keep || wanted.upstream.is_some() != stored.upstream.is_some() {
-                notes.extend(self.notes_on_keep(client.principal(), wanted).await?);
-            }
-            return Ok(None);
+        stored: &api::RepositoryResource,
+    ) -> Result<Vec<String>, Error> {
+        if wanted.upstream.is_some() && stored.upstream.is_none() {
+            self.check_new_cache(&wanted.name).await?;
         }
-        let force = matches!(writing, Writing::Put(PutOptions { force: true, .. }));
-        let part = FormatPart::read_forcing(client, parse_name(&wanted.name)?, force).await?;
-        let expected = wanted.revision.as_ref().and_then(|revision| revision.split_once('.'));
-        if expected.is_some_and(|(_, expected)| expected != part.revision()) {
-            return Err(Error::outdated(Kind::Repository, &wanted.name));
+        let mut notes = Vec::new();
+        notes.extend(self.note_on_opened(wanted, stored).await?);
+        notes.extend(self.plan_images(client.principal(), wanted, stored).await?);
+        if wanted.keep != stored.keep || wanted.upstream.is_some() != stored.upstream.is_some() {
+            notes.extend(self.notes_on_keep(client.principal(), wanted).await?);
         }
-        let knowledge = match writing {
-            _ if expected.is_some() => Knowledge::Present,
-            Writing::Apply(applying) if migrations::is_complete(applying.stamp.as_ref()) => {
-                Knowledge::Exported
-            }
-            Writing::Put(_) | Writing::Apply(_) => Knowledge::Unknown,
-        };
-        let login = stored.upstream.as_ref().map(|it| it.url.as_str());
-        let settings = part.wanted_settings(wanted, login, knowledge, notes)?;
-        let mut change = part.plan(client, wanted, settings, notes).await?;
-        change.creates = matches!(writing, Writing::Put(PutOptions { create: true, .. }))
-            && change.before.is_writable()
-            && !self.has_parts(&wanted.name).await?;
-        let described = describe(&change, stored, Box::new(wanted.clone()));
-        Ok((change.creates || !change.is_empty()).then_some((change, described)))
+        Ok(notes)
     }
 
     /// Whether a format's repository exists. The parts of repositories below it do not count.

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
+use super::has_other_core;
 use super::in_force::InForce;
 use super::local::LocalState;
 use super::pace::Pace;
@@ -181,8 +182,10 @@ fn start_subsystems(local: &mut LocalState, state: &AppState, background: &Backg
     let activity = Activity::new(Arc::clone(&state.gateway));
     background.run(Arc::clone(&activity).keep_current());
     if local.settings.registry.postgres.is_some() {
-        background.run(Arc::clone(&local.resources).follow());
+        let cluster = state.admin.cluster.clone();
+        background.run(Arc::clone(&local.resources).follow(move || has_other_core(&cluster)));
     }
+    background.run(Arc::clone(&local.resources).keep_forgetting_ended());
     background.run(Arc::clone(&local.resources).keep_recording_blocked_digests());
     let running =
         RunningCaches::new(&local.registry, local.layout.root(), (background.tasks(), background.closing()));

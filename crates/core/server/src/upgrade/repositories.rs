@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use gossamer_egress::{OwnUpstream, ProcessLogins};
-use gossamer_events::owner_key;
-use gossamer_oci::{RepositoryName, Tag};
-use gossamer_registry::{Error, Registry};
+use gossamer_oci::RepositoryName;
+use gossamer_registry::Registry;
 use gossamer_server_resources::resources::{Carried, CarriedLogin, InForce};
 use regex::Regex;
 use serde_json::Value;
@@ -14,14 +13,6 @@ use url::Url;
 use super::{CORE, Environments, OTHERS, UpgradeError};
 use crate::api;
 use crate::settings::removed::Removed;
-
-/// The parts and tags in which formats keep the settings of a repository.
-const SETTINGS: [(&str, &str); 4] = [
-    ("settings", "cde0fb0dec1400c54a0f7e7eafa73624c53e4da258bbd34b3380a0defeba95c1"),
-    ("settings", "properties"),
-    ("repodata", "properties"),
-    ("simple.index", "upstream"),
-];
 
 pub(super) fn read_logins(
     environments: &Environments,
@@ -51,7 +42,7 @@ pub(super) async fn add_to(
             .extend(names.iter().filter(|name| name.plugin().is_none() && is_meant(name.as_str())).cloned());
     }
     let stored = InForce::read(registry).await?;
-    let mut upstreams = upstreams_of_formats(registry, &names).await?;
+    let mut upstreams = upstreams_of_formats(registry, &stored).await?;
     for cache in stored.caches().iter().chain(&carried.caches) {
         let url = cache.upstream.iter().filter_map(|upstream| upstream.url.parse().ok());
         upstreams.insert(cache.name.clone(), url.collect());
@@ -116,21 +107,21 @@ async fn all_names(registry: &Registry) -> Result<Vec<RepositoryName>, UpgradeEr
 /// The URLs that each repository fetches from, its upstream first.
 async fn upstreams_of_formats(
     registry: &Registry,
-    names: &[RepositoryName],
+    stored: &InForce,
 ) -> Result<BTreeMap<String, Vec<Url>>, UpgradeError> {
     let mut upstreams = BTreeMap::new();
-    for part in names.iter().filter(|name| name.plugin().is_some()) {
-        let places = SETTINGS.iter().filter(|(name, _)| part.as_str().rsplit('/').next() == Some(name));
-        for tag in places.filter_map(|(_, tag)| tag.parse::<Tag>().ok()) {
-            let stored = match registry.manifest(part, &tag.into()).await {
-                Err(Error::ManifestUnknown(_)) => continue,
-                found => found?,
-            };
-            let settings = gossamer_server_gateway::settings::shown(registry, part, &stored.manifest).await;
-            let urls = urls_in(&settings.unwrap_or_default());
-            if !urls.is_empty() {
-                upstreams.insert(owner_key(part).to_owned(), urls);
+    for (place, digest) in registry.tagged_places().await? {
+        // The core moves documents into records only after this.
+        let setting = match stored.sections(place.repository.as_str()).get(place.form) {
+            Some(section) => section.setting.clone(),
+            None => {
+                let document = registry.manifest(&place.part, &digest.into()).await?;
+                registry.read_document(&place, &document.manifest, &document.content).await?
             }
+        };
+        let urls = urls_in(&place.form.shown(&setting).unwrap_or_default().into());
+        if !urls.is_empty() {
+            upstreams.insert(place.repository.to_string(), urls);
         }
     }
     Ok(upstreams)

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use gossamer_sdk::files::calls::Expected;
+use gossamer_sdk::Precondition;
 use tracing::{info, warn};
 
 use super::{Group, as_plugin, member, short};
@@ -90,9 +90,9 @@ impl Shared {
             }
             settings.reserved.push(pattern.to_owned());
             rules::check_patterns("reserved", &settings.reserved).map_err(crate::Error::invalid)?;
-            let expected = settings.revision.map_or(Expected::Absent, Expected::Manifest);
+            let expected = settings.revision.map_or(Precondition::Nothing, Precondition::Only);
             attempts += 1;
-            match self.commit_settings(&self.as_plugin, repository, &settings, Some(expected)).await {
+            match self.store_settings(&self.as_plugin, repository, &settings, expected).await {
                 Err(error) if error.status() == 409 && attempts < ATTEMPTS_MAX => {}
                 result => return result,
             }

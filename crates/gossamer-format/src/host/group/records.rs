@@ -9,7 +9,6 @@ use std::sync::Arc;
 use futures::future::try_join_all;
 use gossamer_sdk::files::calls::{Commit, Expected, PutFile};
 use gossamer_sdk::without_quota;
-use tokio::time::Instant;
 use tracing::warn;
 
 use super::choice::Choice;
@@ -18,8 +17,9 @@ use super::source::{Mark, Record};
 use super::stored::{AllRecords, Records, Stored};
 use super::uploads::unless_broken;
 use super::{Group, Selection, as_plugin};
+use crate::host::lease::Lease;
 use crate::host::row;
-use crate::host::settings::{LEASE, Settings};
+use crate::host::settings::Settings;
 use crate::host::store::{OWNERS, Repository, hashed, query};
 use crate::host::{Hosting, Shared};
 use crate::{Error, Facts, File, Result};
@@ -38,7 +38,7 @@ struct HasSource;
 
 /// In the cache: whether a repository without members has records.
 struct HasRecords {
-    until: Instant,
+    lease: Lease,
     is_so: bool,
 }
 
@@ -118,15 +118,15 @@ impl Shared {
         if !has_groups || settings.upstream.is_none() {
             return Ok(false);
         }
-        let now = Instant::now();
-        if let Some(known) = self.cache.get::<HasRecords>(repository.as_str()).filter(|it| now < it.until) {
+        let lease = Lease::take();
+        if let Some(known) = self.cache.get::<HasRecords>(repository.as_str()).filter(|it| it.lease.holds()) {
             return Ok(known.is_so);
         }
         let mut first = query("", OWNERS)?;
         first.limit = Some(NonZeroUsize::MIN);
         let has_names = !self.as_plugin.list_files(repository.metadata(), &first).await?.files.is_empty();
         let is_so = has_names || !self.former_reservations(repository).await?.is_empty();
-        self.cache.put(repository.as_str(), 0, HasRecords { until: now + LEASE, is_so });
+        self.cache.put(repository.as_str(), 0, HasRecords { lease, is_so });
         Ok(is_so)
     }
 }

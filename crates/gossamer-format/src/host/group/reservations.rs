@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tokio::time::Instant;
-
 use super::Group;
 use super::member::{Member, Reservation};
-use crate::host::settings::LEASE;
+use crate::host::lease::Lease;
 use crate::host::store::Repository;
 use crate::host::{Shared, row};
 use crate::{Error, Facts, File, Result};
@@ -17,21 +15,21 @@ const FILE: &str = "reservations";
 
 /// In the cache.
 struct Leased {
-    until: Instant,
+    lease: Lease,
     patterns: Arc<[Reservation]>,
 }
 
 impl Shared {
     pub(super) async fn former_reservations(&self, group: &Repository) -> Result<Arc<[Reservation]>> {
-        let now = Instant::now();
-        if let Some(known) = self.cache.get::<Leased>(group.as_str()).filter(|known| now < known.until) {
+        let lease = Lease::take();
+        if let Some(known) = self.cache.get::<Leased>(group.as_str()).filter(|known| known.lease.holds()) {
             return Ok(Arc::clone(&known.patterns));
         }
         let row = self.row(group.metadata(), FILE).await?;
         let patterns: Option<Vec<Reservation>> = row.map(|row| row.file.facts.parse()).transpose()?;
         let patterns: Arc<[Reservation]> = patterns.unwrap_or_default().into();
         let bytes = patterns.iter().map(|it| it.member.len() + it.pattern.len()).sum();
-        self.cache.put(group.as_str(), bytes, Leased { until: now + LEASE, patterns: Arc::clone(&patterns) });
+        self.cache.put(group.as_str(), bytes, Leased { lease, patterns: Arc::clone(&patterns) });
         Ok(patterns)
     }
 }

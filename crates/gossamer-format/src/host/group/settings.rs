@@ -13,9 +13,6 @@ use crate::host::store::Repository;
 use crate::host::{Hosting, Shared};
 use crate::{Error, Result, rules};
 
-/// In place of a member that the caller may not read.
-const HIDDEN: &str = "(hidden)";
-
 impl Shared {
     pub(super) fn member(&self, name: &str) -> Result<Repository> {
         let format = self.name;
@@ -38,9 +35,7 @@ impl Shared {
     /// The settings as the caller may see them.
     pub(in crate::host) async fn shown(&self, mut settings: Settings) -> Result<Settings> {
         let hidden = self.unreadable(&mut settings).await?;
-        for selection in settings.selections().filter(|it| hidden.contains(&it.repository)) {
-            *selection = HIDDEN.to_owned().into();
-        }
+        settings.hide(&hidden);
         Ok(settings)
     }
 
@@ -79,7 +74,7 @@ impl Shared {
         // New settings may be there to replace unreadable ones.
         let mut stored = self.settings(repository).await.unwrap_or_default();
         let hidden = self.unreadable(&mut stored).await?;
-        restore_hidden(&mut new, &mut stored, &hidden)?;
+        new.restore_hidden(stored.clone(), &hidden).map_err(Error::invalid)?;
         for selection in new.selections() {
             let typed = selection.repository.trim().trim_matches('/');
             selection.repository =
@@ -127,19 +122,6 @@ impl Group {
             None => Ok(()),
         }
     }
-}
-
-/// Puts back what [`Shared::shown`] has left out, so that a change does not drop the members that its author cannot see.
-fn restore_hidden(new: &mut Settings, stored: &mut Settings, hidden: &BTreeSet<String>) -> Result<()> {
-    let places: Vec<_> = new.selections().filter(|it| it.repository == HIDDEN).collect();
-    let originals: Vec<_> = stored.selections().filter(|it| hidden.contains(&it.repository)).collect();
-    if !places.is_empty() && places.len() != originals.len() {
-        return Err(Error::invalid(format!("keep all entries that read {HIDDEN}, or none")));
-    }
-    for (place, original) in places.into_iter().zip(originals) {
-        place.clone_from(original);
-    }
-    Ok(())
 }
 
 fn check(settings: &mut Settings) -> Result<(), String> {

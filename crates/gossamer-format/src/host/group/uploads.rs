@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_settings::HidingUploads;
-use tokio::time::Instant;
 use tracing::warn;
 
 use super::source::Recorded;
 use super::{Group, as_plugin, member, short};
+use crate::host::lease::Lease;
 use crate::host::proxy::Remote;
-use crate::host::settings::{LEASE, Settings};
+use crate::host::settings::Settings;
 use crate::host::store::Repository;
 use crate::host::{Shared, notes};
 use crate::{Error, File, Result, rules};
@@ -20,13 +19,10 @@ use crate::{Error, File, Result, rules};
 pub const GROUP: &str = "gossamer-group";
 /// Where a core tells whether the team of a group may read a member.
 const GRANT_PATH: &str = "/gossamer/v1/grant";
-const READS_AT_ONCE: usize = 8;
-/// The list of groups is kept for this many times as long as it took, so that an import does not consist of such lists.
-const KEPT_FACTOR: u32 = 20;
 
 /// In the cache.
 struct Groups {
-    until: Instant,
+    lease: Lease,
     all: Vec<Repository>,
 }
 
@@ -313,23 +309,17 @@ impl Shared {
     }
 
     async fn groups(&self) -> Result<Arc<Groups>> {
-        let _lock = self.permits.acquire("groups".into(), 1).await;
-        let began = Instant::now();
-        if let Some(known) = self.cache.get::<Groups>("").filter(|known| began < known.until) {
+        if let Some(known) = self.cache.get::<Groups>("").filter(|known| known.lease.holds()) {
             return Ok(known);
         }
-        let read = |repository: Repository| async move {
-            let settings = unless_broken(self.settings(&repository).await)?;
-            Result::<_>::Ok(settings.filter(|settings| !settings.includes.is_empty()).map(|_| repository))
-        };
-        let all: Vec<_> =
-            stream::iter(self.with_settings().await?).map(read).buffered(READS_AT_ONCE).try_collect().await?;
-        let all: Vec<_> = all.into_iter().flatten().collect();
-        let until = began + LEASE.max(began.elapsed() * KEPT_FACTOR);
-        Ok(self.cache.put("", 256 * all.len(), Groups { until, all }))
+        let lease = Lease::take();
+        let names = self.as_plugin.groups().await?;
+        let all: Vec<_> = names.iter().filter_map(|name| self.repository(name.as_str()).ok()).collect();
+        Ok(self.cache.put("", 256 * all.len(), Groups { lease, all }))
     }
 
-    pub(in crate::host) fn forget_groups(&self) {
+    /// For a decision that must not miss a group which another core has just stored.
+    pub(super) fn forget_groups(&self) {
         self.cache.remove::<Groups>("");
     }
 }

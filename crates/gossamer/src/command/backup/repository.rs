@@ -15,6 +15,7 @@ use gossamer_oci::{Algorithm, Digest, RepositoryName};
 use gossamer_server::api::RepositoryResource;
 use gossamer_server::api::{PUSHED_HEADER, RESTORED_HEADER};
 use gossamer_server::backup::{Progress, ProgressCallback, Snapshot, SnapshotEntry, Target};
+use gossamer_settings::Encoded;
 use reqwest::header::{IF_MATCH, IF_NONE_MATCH};
 use reqwest::{Body, RequestBuilder};
 use serde::Serialize;
@@ -22,6 +23,7 @@ use time::format_description::well_known::Rfc3339;
 use tokio::runtime::Handle;
 
 use super::order::{Phase, phases};
+use super::records::{self, Documents};
 use super::resources::Remarks;
 use super::versions::{Difference, other_builds};
 use super::{formats, resources, with_progress};
@@ -78,6 +80,7 @@ struct Restorer {
     api: Api,
     options: Restore,
     show: ProgressCallback,
+    documents: Documents,
 }
 
 pub(super) async fn restore(
@@ -95,7 +98,13 @@ pub(super) async fn restore(
     let api = Api::new(address)?;
     let may_leave_out = options.only_missing;
     let report = with_progress(move |show| {
-        let restorer = Restorer { snapshot: target.open(options.snapshot)?, api, options, show };
+        let mut restorer = Restorer {
+            snapshot: target.open(options.snapshot)?,
+            api,
+            options,
+            show,
+            documents: Documents::new(),
+        };
         Handle::current().block_on(restorer.run(&name))
     });
     let report = report.await.context("nothing was restored")?;
@@ -109,7 +118,7 @@ pub(super) async fn restore(
 // === impl Restorer ===
 
 impl Restorer {
-    async fn run(&self, given: &RepositoryName) -> anyhow::Result<Report> {
+    async fn run(&mut self, given: &RepositoryName) -> anyhow::Result<Report> {
         let number = self.snapshot.info().number;
         let name: RepositoryName = names::existing(given.as_str(), |name| self.may_have(name)).parse()?;
         let mut entries = self.snapshot.entries(&name)?;
@@ -124,6 +133,7 @@ impl Restorer {
                 )
         );
         formats::check(&self.api, &entries).await?;
+        self.documents = records::documents(&self.snapshot, &mut entries).await?;
         let repositories = entries.iter().map(|entry| entry.repository.clone()).collect();
         let mut report =
             Report { snapshot: number, dry_run: self.options.dry_run, repositories, ..Report::default() };
@@ -136,7 +146,10 @@ impl Restorer {
                 resources::restore_guards(&self.api, &self.snapshot, &report.repositories, &self.options)
                     .await?;
             report.remarks.notes.extend(guarded.iter().map(|name| {
-                format!("{} gets the guard that the backup has, without later blocks", names::short(name))
+                format!(
+                    "{} gets the guard that the backup has, and what was added until it was deleted",
+                    names::short(name)
+                )
             }));
             self.apply(&plan, &mut report).await;
             let Report { repositories, remarks, .. } = &mut report;
@@ -347,8 +360,16 @@ impl Restorer {
         let is_by_tag = entry.tag.is_some() && entry.digest.algorithm() == Algorithm::Sha256;
         let to = if is_by_tag { reference(entry) } else { entry.digest.to_string() };
         // Also for a manifest that is present, since the registry may have lost its blobs.
-        let request = self.prepare(&entry.repository, entry.digest, &to, 0).await?;
-        let request = request.context("the restore point lacks its manifest")?;
+        let request = match records::place_of(entry).and_then(|_| self.documents.get(&entry.repository)) {
+            Some(document) => {
+                let step = Step::put_manifest(&entry.repository, &to, Encoded::MEDIA_TYPE);
+                self.api.request_for(&step).header(RESTORED_HEADER, "1").body(document.content.clone())
+            }
+            None => self
+                .prepare(&entry.repository, entry.digest, &to, 0)
+                .await?
+                .context("the restore point lacks its manifest")?,
+        };
         // The conditions protect what somebody has pushed since the comparison.
         let request = match found {
             Some(found) if *found == entry.digest => return Ok(None),

@@ -167,9 +167,16 @@ pub(super) async fn plan(
         let short = names::short(&name);
         let mut old = repository_of_record(&name, &record)
             .with_context(|| format!("cannot read the settings of {short} in the backup"))?;
+        // A format's settings come back with its content.
+        let has_settings = !name.starts_with("artifacts/") && !old.settings.is_empty();
+        let has_server = old.upstream.is_some() || !old.logins.is_empty();
+        let has_others = has_settings || has_server;
+        if !has_others && old.readers.is_empty() && old.keep.is_none() {
+            continue;
+        }
         // A failure comes again with the write, which reports it.
         let present = Resource::new(api, calls::REPOSITORY_SETTINGS, &name).read::<Fields>().await;
-        if present.is_ok_and(|present| is_stored(&present.typed)) {
+        if present.is_ok_and(|present| has_more_than_format(&name, &present.typed)) {
             notes.push(format!(
                 "{short} keeps its present readers, login and networks: see `gossamer repo show {short}`"
             ));
@@ -199,14 +206,24 @@ pub(super) async fn plan(
             ));
             old.keep = None;
         }
-        // A format's settings come back with its content.
-        let has_settings = !name.starts_with("artifacts/") && !old.settings.is_empty();
-        let has_server = old.upstream.is_some() || !old.logins.is_empty();
-        if !old.readers.is_empty() || has_server || old.keep.is_some() || has_settings {
+        if !old.readers.is_empty() || old.keep.is_some() || has_others {
             planned.push(old);
         }
     }
     Ok(planned)
+}
+
+/// Whether the resource has anything that does not come back with a format's content.
+fn has_more_than_format(name: &str, resource: &Fields) -> bool {
+    if !name.starts_with("artifacts/") {
+        return is_stored(resource);
+    }
+    let has_login = resource
+        .get("upstream")
+        .and_then(Value::as_object)
+        .is_some_and(|it| it.keys().any(|key| key != "url"));
+    has_login
+        || ["readers", "logins"].iter().any(|key| resource.get(*key).and_then(|list| list.get(0)).is_some())
 }
 
 async fn has_images_below(api: &Api, prefix: &str) -> anyhow::Result<bool> {
@@ -227,7 +244,7 @@ pub(super) async fn restore(
     Remarks { notes, left_out }: &mut Remarks,
 ) -> anyhow::Result<bool> {
     let edit = |present: &mut Fields| {
-        anyhow::ensure!(!is_stored(present), "somebody has set others meanwhile");
+        anyhow::ensure!(!has_more_than_format(&old.name, present), "somebody has set others meanwhile");
         complete(present, old);
         Ok(())
     };

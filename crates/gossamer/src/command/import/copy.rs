@@ -12,6 +12,9 @@ use gossamer_egress::{MANIFEST_TYPES, RemoteRegistry, SendError, Status, is_mani
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest};
 use gossamer_server::api::PUSHED_HEADER;
+use gossamer_settings::calls::DOCUMENT_HEADER;
+use gossamer_settings::stub::is_stub;
+use gossamer_settings::{Blobs, Encoded, Place};
 use reqwest::header::{ACCEPT, IF_MATCH, IF_NONE_MATCH};
 use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
 use time::OffsetDateTime;
@@ -101,7 +104,9 @@ impl<'a> Copier<'a> {
     ) -> Result<Response, SendError> {
         let path = self.there(repository, format_args!("manifests/{reference}"));
         self.source
-            .fetch(method, &path, |request| request.header(ACCEPT, MANIFEST_TYPES).header(PUSHED_HEADER, "?"))
+            .fetch(method, &path, |request| {
+                request.header(ACCEPT, MANIFEST_TYPES).header(PUSHED_HEADER, "?").header(DOCUMENT_HEADER, "1")
+            })
             .await
     }
 
@@ -114,6 +119,11 @@ impl<'a> Copier<'a> {
     ) -> anyhow::Result<(Outcome, Digest)> {
         let mut walk = Walk { copier: self, repository, whole: HashSet::new(), open: Vec::new() };
         let here = self.digest_here(repository, tag).await?;
+        if let Some(place) = Place::at(repository, tag)
+            && let Some(copied) = self.settings(&place, here, earlier).await?
+        {
+            return Ok(copied);
+        }
         if let Some(here) = here {
             let there = self.digest_there(repository, tag, here.algorithm()).await?;
             match self.compare(here, there) {
@@ -131,6 +141,43 @@ impl<'a> Copier<'a> {
         let there = fetched.digest;
         walk.copy(fetched, Some((tag, here)), 0).await?;
         walk.related(tag).await.map(|()| (Outcome::Copied, there))
+    }
+
+    /// Like [`tag`](Self::tag), for the settings of a format, which are compared by their stubs. None for those of a plugin
+    /// that keeps its own.
+    async fn settings(
+        &self,
+        place: &Place,
+        here: Option<Digest>,
+        earlier: Option<Digest>,
+    ) -> anyhow::Result<Option<(Outcome, Digest)>> {
+        let (part, tag) = (place.part.as_str(), place.tag.as_str());
+        let Fetched { content, manifest, .. } = self.fetch(part, tag).await?;
+        anyhow::ensure!(
+            !is_stub(&manifest),
+            "the source has only a stub of these settings: import from the registry that has them"
+        );
+        if !place.is_meant_by(&manifest) {
+            return Ok(None);
+        }
+        let mut blobs = Blobs::new();
+        for layer in place.layers_needed(&manifest) {
+            let path = self.there(part, format_args!("blobs/{}", layer.digest));
+            let answer = succeeded(self.source.fetch(Method::GET, &path, |request| request).await?).await?;
+            blobs.insert(
+                layer.digest,
+                gossamer_egress::read(answer, usize::try_from(layer.size)?).await?.to_vec(),
+            );
+        }
+        let setting = place.read(&manifest, &content, &blobs);
+        let there = place.stub(&setting).digest;
+        match here.map(|here| self.compare(here, there)) {
+            Some(Outcome::Present) => return Ok(Some((Outcome::Present, there))),
+            Some(Outcome::Kept) if earlier != here => return Ok(Some((Outcome::Kept, there))),
+            Some(Outcome::Kept | Outcome::Copied) | None => {}
+        }
+        self.put(part, (tag, here), Encoded::MEDIA_TYPE, place.document(&setting).content).await?;
+        Ok(Some((Outcome::Copied, there)))
     }
 
     /// Copies an image to which no tag leads.

@@ -63,7 +63,7 @@ pub(super) async fn create(api: &Api, long_name: &str) -> anyhow::Result<()> {
     writing::change(api, long_name, Intent::Settings, &|_| Ok(())).await.map(drop)
 }
 
-/// Whether the catalog has anything of it, such as a login for an earlier upstream.
+/// Whether the catalog has anything of it.
 pub(in crate::command) fn is_stored(resource: &Fields) -> bool {
     resource.get("revision").and_then(Value::as_str).and_then(|it| it.split('.').next()) != Some("0")
 }

@@ -27,15 +27,6 @@ pub(super) fn check(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether the policy cannot tell by itself which fetched file to serve.
-pub(super) fn restrict(settings: &Settings) -> bool {
-    settings.minimum_age_seconds > 0
-        || !settings.reserved.is_empty()
-        || !settings.merged.is_empty()
-        || settings.cache_of.is_some()
-        || !settings.includes.is_empty()
-}
-
 /// The settings with the names of projects as pages spell them.
 pub(super) fn for_proxy(mut settings: Settings) -> Settings {
     for pattern in settings.reserved.iter_mut().chain(&mut settings.merged) {

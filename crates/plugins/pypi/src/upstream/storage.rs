@@ -6,15 +6,15 @@ use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
 use gossamer_format::{Download, Error, File, Result};
 use gossamer_sdk::files::calls::released::Selection;
 use gossamer_sdk::files::calls::{FACTS, PACKAGE, VERSION};
-use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::{Descriptor, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry};
+use gossamer_settings::pypi::cache_key;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::{CONFIG_TYPE, Document, METADATA, Stored, format, version};
 use crate::error::ApiError;
 use crate::file::{FILE_TYPE, TITLE};
-use crate::names::{Format, Place};
+use crate::names::Place;
 
 #[derive(Serialize, Deserialize)]
 struct Facts {
@@ -25,15 +25,10 @@ struct Facts {
 impl Storage for Stored {
     fn settings<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Settings>> {
         async move {
-            let stored =
-                self.read_settings(&self.registry, &repository.parse().map_err(Error::invalid)?).await?;
+            let stored = self.read_settings(&repository.parse().map_err(Error::invalid)?).await?;
             Ok(super::rules::for_proxy(stored))
         }
         .boxed()
-    }
-
-    fn settings_part(&self) -> &'static str {
-        Format::CONTENT
     }
 
     fn deleted_versions<'a>(
@@ -210,8 +205,7 @@ pub(super) fn place(repository: &str, project: &str) -> Result<Place, ApiError> 
 
 /// It depends on the upstream, so that content from a previous one is not found. The policy computes the same tag.
 pub(super) fn tag(of: Cached<'_>, name: &str) -> Result<Tag> {
-    let document = serde_json::to_vec(&Document::new(of.upstream).map_err(Error::invalid)?)?;
-    let upstream = gossamer_sdk::Digest::sha256(&document).hex();
+    let upstream = cache_key(Document::new(of.upstream).map_err(Error::invalid)?.url.as_str()).hex();
     gossamer_sdk::layout::name_tag(&format!("{upstream}/{name}")).ok_or_else(|| Error::not_found(name))
 }
 

@@ -3,7 +3,7 @@
 use axum::extract::State;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::sync::settings::{MirrorKind, MirrorSettings, Probe};
-use gossamer_sdk::{Digest, PluginError, Precondition};
+use gossamer_sdk::{Digest, PluginError, Position, Precondition, RegistryClient};
 use serde_json::json;
 
 use super::{Plugin, Request};
@@ -121,18 +121,19 @@ impl MirrorSettings<Format> for Yum {
         Ok(())
     }
 
-    async fn save(
-        &self,
-        repository: &Repository,
-        properties: &Properties,
-        expected: Precondition,
-    ) -> Result<Digest, ApiError> {
-        let tagged = properties.write(&self.context, repository, expected).await?;
+    fn registry(&self) -> &RegistryClient {
+        &self.context.registry
+    }
+
+    async fn settle(&self, repository: &Repository, event: Option<Position>) -> Result<(), ApiError> {
+        if !self.reconciler.is_handled(repository.metadata(), event).await? {
+            return Ok(());
+        }
         // A mirror's metadata comes with its next sync.
-        if self.reconciler.is_handled(repository.metadata(), tagged.event).await? && !properties.mirror {
+        if !self.read(repository).await?.1.mirror {
             self.publisher.until_visible(repository).await?;
         }
-        Ok(tagged.manifest)
+        Ok(())
     }
 
     async fn probe(

@@ -21,10 +21,15 @@ impl Core {
 
     fn client(&self, guard: Guard) -> Client {
         let core = self.clone();
-        Client::new(guard).unwrap().asking(Box::new(move |path| {
-            let known = core.0.lock().unwrap().get(&path).cloned().ok_or("it is away".to_owned());
-            Box::pin(async move { Ok(known?.map(|settings| serde_json::to_vec(&settings).unwrap().into())) })
-        }))
+        Client::new(guard).unwrap().asking(
+            Box::new(move |path| {
+                let known = core.0.lock().unwrap().get(&path).cloned().ok_or("it is away".to_owned());
+                Box::pin(
+                    async move { Ok(known?.map(|settings| serde_json::to_vec(&settings).unwrap().into())) },
+                )
+            }),
+            || 0,
+        )
     }
 }
 

@@ -9,9 +9,7 @@ use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::{
-    Applied, Change, activity, credentials, history, identities, released, resources, verdicts,
-};
+use crate::catalog::{Applied, Change, activity, credentials, history, identities, released, verdicts};
 use crate::index::{Key, Value};
 
 mod backlogs;
@@ -115,7 +113,9 @@ pub(super) fn apply(
             Ok(identities::put(connection, repository, identities)?)
         }
         Change::Credential(change) => Ok(credentials::apply(connection, change)?),
-        Change::Resources(change) => Ok(resources::apply(connection, change)?),
+        Change::Resources { change, stubs } => {
+            manifests::put_with_resources(connection, effects, change, stubs)
+        }
         Change::PutVerdicts { key, record } => Ok(verdicts::put(connection, key, record)?),
         Change::ForgetVerdicts(keys) => Ok(verdicts::forget(connection, keys)?),
         Change::RecordEvents(recorded) => Ok(history::record(connection, recorded)?),

@@ -28,6 +28,17 @@ impl BrowseCatalog for SqlCatalog {
         })
     }
 
+    fn parts_with_tag(&self, tag: &str, after: &str) -> Result<Vec<(RepositoryName, Digest)>, Error> {
+        let sql = format!(
+            "SELECT r.name, t.digest FROM repositories r JOIN tags t ON t.repository = r.id AND t.name = ?1
+            WHERE r.name > ?2 AND r.name < 'artifacts/~' ORDER BY r.name LIMIT {SLICE}"
+        );
+        let parameters = [tag, after.max("artifacts/")].map(ValueRef::Text);
+        self.readers.with(|connection| {
+            rows(connection, &sql, &parameters, |row| Ok((parsed(row, "name")?, parsed(row, "digest")?)))
+        })
+    }
+
     fn tag_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<TagRow>, Error> {
         let sql = format!(
             "SELECT name, digest, moved FROM tags

@@ -55,7 +55,7 @@ impl Registry {
     }
 
     async fn after_setting_wide_rule(&self, part: &RepositoryName) -> Result<(), Error> {
-        if !self.has_rule_in_format(owner_key(part)).await? {
+        if !self.has_rule_in_format(owner_key(part)) {
             self.forget_restored(part).await?;
         }
         self.set_aside_unreferenced(part).await

@@ -1,4 +1,4 @@
-//! Finds the repositories of a format that have an upstream, from what their plugins have stored.
+//! Finds the repositories of a format that have an upstream.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,6 @@ use gossamer_events::owner_key;
 use gossamer_guards::ecosystems;
 use gossamer_oci::files::FACTS;
 use gossamer_oci::{Descriptor, RepositoryName};
-use gossamer_settings::pypi::{RESTRICTED_TYPE, SETTING_TYPE};
 use serde_json::Value;
 
 use super::{Guards, unread};
@@ -63,6 +62,10 @@ impl Guards {
         if self.registry.is_mirror(&files).await.map_err(unread)? {
             return Ok(true);
         }
+        let records = self.registry.records();
+        if let Some(section) = records.sections(repository.as_str()).and_then(|it| it.content.as_ref()) {
+            return Ok(section.setting.packages().is_ok_and(|settings| settings.upstream.is_some()));
+        }
         let Some(part) = self.directory.snapshot().part(&files) else { return Ok(false) };
         let Some((stored, place)) = part.settings() else { return Ok(false) };
         let settings = find(&self.registry, &stored, place.tag.clone().into()).await?;
@@ -70,9 +73,9 @@ impl Guards {
     }
 }
 
-/// pypi keeps its upstream in a layer of its own. Other formats have it among the facts.
+/// For a plugin that keeps its own settings.
 fn names_upstream(layer: &Descriptor) -> bool {
     let facts = layer.annotations.get(FACTS).and_then(|text| serde_json::from_str::<Value>(text).ok());
     let url = facts.as_ref().and_then(|facts| facts.pointer("/facts/upstream"));
-    url.is_some_and(Value::is_string) || [SETTING_TYPE, RESTRICTED_TYPE].contains(&layer.media_type.as_str())
+    url.is_some_and(Value::is_string)
 }

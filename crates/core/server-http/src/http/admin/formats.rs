@@ -76,13 +76,14 @@ impl AsCaller {
 
     fn request(
         &self,
-        FormatCall { method, repository, path, mut fields }: FormatCall<'_>,
+        FormatCall { method, repository, path, mut fields, step }: FormatCall<'_>,
     ) -> Option<Request<Body>> {
         fields.as_object_mut()?.insert("repository".to_owned(), repository.as_str().into());
         let path = format!("/artifacts/{}/api/v1/repository{path}", repository.plugin()?);
         // No plugin is mounted on this host.
         let request = Request::builder().method(method).header(header::HOST, "core.invalid");
         let request = request.extension(self.principal.clone());
+        let request = step.into_iter().fold(request, http::request::Builder::extension);
         if method == "GET" {
             let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             let pairs = fields.as_object()?.iter().map(|(key, value)| (key, text(value)));

@@ -270,7 +270,7 @@ fn refused(refusal: &Refusal, extensions: &Extensions) -> Problem {
     crate::http::authenticate::problem(refusal)
 }
 
-pub(super) fn problem(principal: &Principal, error: Error) -> Problem {
+pub(in crate::http) fn problem(principal: &Principal, error: Error) -> Problem {
     let status = match &error {
         Error::Forbidden(reason) => return Problem::lacking(principal, reason),
         Error::Invalid(_) => StatusCode::BAD_REQUEST,

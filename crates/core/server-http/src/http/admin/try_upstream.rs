@@ -71,7 +71,13 @@ impl Trials {
     ) -> Result<Option<api::TriedUpstream>, Error> {
         let client = AsCaller::new(Arc::clone(&self.gateway), by.clone());
         match client
-            .call(FormatCall { method: "POST", repository, path: "/try-upstream", fields: json!({}) })
+            .call(FormatCall {
+                method: "POST",
+                repository,
+                path: "/try-upstream",
+                fields: json!({}),
+                step: None,
+            })
             .await
         {
             // A plugin from elsewhere may answer anything, which must not pass for a success.

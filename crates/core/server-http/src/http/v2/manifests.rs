@@ -1,7 +1,7 @@
 //! `/v2/<name>/manifests/<reference>`: reads, pushes and deletes manifests and tags.
 
 use axum::response::{IntoResponse, Response};
-use gossamer_events::{Origin, Sequence};
+use gossamer_events::{Origin, Sequence, owner_key};
 use gossamer_oci::{MediaType, Reference, RepositoryName, Tag};
 use gossamer_registry::clean_up::calls::{PUSHED_HEADER, RESTORED_HEADER};
 use gossamer_registry::{Author, PutManifest, Replaced, Stored};
@@ -16,7 +16,7 @@ use super::error::Failure;
 use super::guards::pushes::{is_report, kept, not_stored, require_content, require_push_or_scanner};
 use super::guards::{deletes, parts, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
-use super::{Call, conditions, downloads, filling, scans};
+use super::{Call, conditions, downloads, filling, records, scans};
 use crate::deployers::{Deployer, Deployment};
 use crate::http::author;
 
@@ -36,6 +36,12 @@ pub(super) async fn answer(
             parts::require_manifest(call, &repository, &reference).await?;
             let manifest = call.registry().manifest(&repository, &reference).await?;
             pulls::manifest(call, &repository, &reference, &manifest).await?;
+            if records::wants_document(call)
+                && let Some(document) =
+                    Box::pin(records::document(call, (&repository, &reference), &manifest)).await?
+            {
+                return Ok(document);
+            }
             let mut response = downloads::serve_manifest(call, &repository, &manifest);
             if let Some(tag) = reference.tag().filter(|_| call.headers().contains_key(PUSHED_HEADER)) {
                 let pushed = call.registry().tag_time(&repository, tag).await?;
@@ -60,6 +66,7 @@ pub(super) async fn answer(
                     call.registry().delete_manifest(&repository, &digest, author(call)).await?
                 }
             };
+            records::reconcile(call, &repository).await?;
             let mut response = StatusCode::ACCEPTED.into_response();
             name_event(response.headers_mut(), call, sequence);
             Ok(response)
@@ -96,6 +103,17 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let tags = put.tags.clone();
     let dated = stated_time(call.headers())?.filter(|_| repository.plugin().is_none());
     let past = gossamer_registry::Past { dated, is_restored: is_restored(call, &repository).await };
+    if let Some(resources) = records::resources(call)
+        && call.headers().contains_key(RESTORED_HEADER)
+    {
+        let tightened = resources.tighten_to_ended_guard(owner_key(&repository), past.is_restored);
+        Box::pin(tightened).await.map_err(records::failure)?;
+    }
+    if repository.plugin().is_some()
+        && let Some(stored) = Box::pin(records::push(call, &put, past)).await?
+    {
+        return Ok(created(call, &repository, &stored, &tags));
+    }
     let scan = Box::pin(scans::Push::of(call, &put)).await?;
     // The plugin must find a record when it learns of the push. But a push that fails must replace none.
     let mut redeployed = None;
@@ -124,9 +142,7 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     if let Some(scan) = scan {
         Box::pin(scan.replace_earlier(call, &repository, stored.digest)).await;
     }
-    let mut response = created(&repository, &stored, &tags);
-    name_event(response.headers_mut(), call, stored.sequence);
-    Ok(response)
+    Ok(created(call, &repository, &stored, &tags))
 }
 
 /// Reads a push, and checks everything that the registry does not check itself.
@@ -170,7 +186,7 @@ pub(super) fn name_event(headers: &mut HeaderMap, call: &Call<'_>, sequence: Opt
     author::name_event(headers, call.registry().log(), sequence);
 }
 
-fn created(repository: &RepositoryName, stored: &Stored, tags: &[Tag]) -> Response {
+fn created(call: &Call<'_>, repository: &RepositoryName, stored: &Stored, tags: &[Tag]) -> Response {
     let mut response = StatusCode::CREATED.into_response();
     let headers = response.headers_mut();
     headers.insert(LOCATION, value(format_args!("/v2/{repository}/manifests/{}", stored.digest)));
@@ -179,6 +195,7 @@ fn created(repository: &RepositoryName, stored: &Stored, tags: &[Tag]) -> Respon
     for tag in tags {
         headers.append(OCI_TAG, value(tag));
     }
+    name_event(headers, call, stored.sequence);
     response
 }
 

@@ -3,21 +3,18 @@
 
 pub(in crate::http) mod images;
 
-use std::sync::Arc;
-
 use gossamer_events::Sequence;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{DeletedBy, Keepers};
 use gossamer_server_access::access::Action;
 use gossamer_server_browse::content::deleted::Named;
-use gossamer_server_resources::resources::Resources;
 use gossamer_settings::images::{NOTES, below};
 use http::request::Parts;
 
 use super::error::Failure;
 use super::guards::{deletes, hiding};
 use super::query::Query;
-use super::{Call, Shared, V2, manifests};
+use super::{Call, Shared, V2, manifests, records};
 use crate::http::image_names;
 use crate::image_groups;
 
@@ -44,13 +41,13 @@ async fn delete_checked(call: &Call<'_>, repository: &RepositoryName) -> Result<
         }
         image_groups::record_publisher(call.registry(), layout, repository).await?;
     }
-    let deleted = call.registry().delete_repository(repository, manifests::author(call)).await?;
-    if let Some(resources) = call.parts.extensions.get::<Arc<Resources>>() {
-        let unended =
-            |error| Failure::NotYet(format!("{repository} is deleted, but its settings stay: {error}"));
-        Box::pin(resources.end_settings(repository)).await.map_err(unended)?;
+    let deleting = call.registry().delete_repository(repository, manifests::author(call));
+    match records::resources(call) {
+        Some(resources) => Box::pin(resources.delete_with_settings(call.user(), repository, deleting))
+            .await
+            .map_err(records::failure),
+        None => Ok(deleting.await?),
     }
-    Ok(deleted)
 }
 
 /// Deleted manifests, each with a tag that it had: first those that were named, and then those that went with them.
@@ -80,7 +77,9 @@ pub(in crate::http) async fn undo(
     let state = Shared::from(state);
     let call = call_of(&state, parts)?;
     deletes::names(&call, repository, &tags_of(&references)).await?;
-    Ok(call.registry().undo(repository.clone(), references, manifests::author(&call)).await?.not_restored)
+    let undone = call.registry().undo(repository.clone(), references, manifests::author(&call)).await?;
+    records::reconcile(&call, repository).await?;
+    Ok(undone.not_restored)
 }
 
 /// Returns where the named ones still are.

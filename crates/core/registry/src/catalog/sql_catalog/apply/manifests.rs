@@ -9,7 +9,7 @@ use super::{Effects, make_repository, owners};
 use crate::catalog::column::parsed;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{Connection, Optional, params};
-use crate::catalog::{Applied, NewManifest, released};
+use crate::catalog::{Applied, NewManifest, released, resources};
 use crate::{Condition, Error, Replaced};
 
 pub(super) fn put(
@@ -54,6 +54,24 @@ pub(super) fn put(
     let mut applied = edit.finish(connection)?;
     if !replaced.is_empty() {
         applied.sequence = replacement.remove(effects, &replaced)?.or(applied.sequence);
+    }
+    Ok(applied)
+}
+
+pub(super) fn put_with_resources(
+    connection: &Connection,
+    effects: &mut Effects,
+    change: &resources::ResourceChange,
+    stubs: &[NewManifest],
+) -> Result<Applied, Fault> {
+    let mut applied = resources::apply(connection, change)?;
+    if applied.count == 0 {
+        return Ok(applied);
+    }
+    for stub in stubs {
+        let sequence = put(connection, effects, stub)?.sequence;
+        applied.sequences.push(sequence);
+        applied.sequence = sequence.or(applied.sequence);
     }
     Ok(applied)
 }

@@ -1,4 +1,4 @@
-//! Brings back the settings of a deleted repository: those that its format stored, and those of the catalog.
+//! Brings back the settings of a deleted repository: those that come with a tag of its format, and the rest of its record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -125,8 +125,7 @@ impl DeletedSettings {
                 answer.failures.push(format!("its settings: {}", reason(failure, by)?));
             }
         }
-        // Until then, a plugin may go by the lack of settings.
-        tokio::time::sleep(gossamer_settings::LEASE).await;
+
         let calls = parts.extensions.get::<Arc<Resources>>().zip(parts.extensions.get::<Formats>());
         if let (Some(earlier), Some((resources, formats))) = (self.of_catalog, calls) {
             let client = formats.clone().client(by.clone());

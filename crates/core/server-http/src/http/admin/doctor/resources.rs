@@ -81,6 +81,13 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         // it.
         warnings.push(finding_of(&here, "secret-missing", &missing, advice));
     }
+    let damaged = resources.map(|it| it.in_force().damaged_settings()).unwrap_or_default();
+    if !damaged.is_empty() {
+        let advice = "Replace all its settings with `gossamer apply`, or those of a mirror with `gossamer repo set --force`.";
+        // Warning `settings-unreadable`: The settings or the clean-up of a format's repository cannot be read. Until they
+        // are replaced, it serves nothing of an upstream, or deletes nothing.
+        warnings.push(finding_of(&here, "settings-unreadable", &damaged, advice));
+    }
     warnings.extend(plugins_that_read_all(&access.managed().rules));
     if admin.gateway.registry.has_short_undo() {
         let evidence = "registry.collection.undo_seconds gives deletions up in less than seven days";

@@ -13,6 +13,7 @@ use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::{Action, Missing, Principal, Purpose};
 use gossamer_server_gateway::groups::Grouping;
 use gossamer_server_gateway::withholding::Withholding;
+use gossamer_settings::Setting;
 use http::Method;
 
 use super::hiding;
@@ -47,7 +48,7 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
             call.refuse(checked.map_err(|missing| Box::new(missing.needed_to("change the settings"))))
                 .await?;
             if let Some(manifest) = &manifest {
-                Box::pin(require_members(call, &part, manifest)).await?;
+                Box::pin(require_members_in(call, &put.repository, manifest, &put.content)).await?;
             }
         } else if part.is_immutable()
             && !published::is_attachment(&tag)
@@ -72,11 +73,21 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
     Ok(())
 }
 
+async fn require_members_in(
+    call: &Call<'_>,
+    stored: &RepositoryName,
+    manifest: &Manifest,
+    content: &[u8],
+) -> Result<(), Failure> {
+    let Some(place) = gossamer_settings::Place::in_part(stored.as_str()) else { return Ok(()) };
+    require_members(call, &call.registry().read_document(&place, manifest, content).await?).await
+}
+
 /// A group's settings name its members, so both to push and to pull them needs `pull` on each.
-async fn require_members(call: &Call<'_>, part: &Part, settings: &Manifest) -> Result<(), Failure> {
+pub(in crate::http::v2) async fn require_members(call: &Call<'_>, setting: &Setting) -> Result<(), Failure> {
     let Some(access) = call.state.guard.access() else { return Ok(()) };
     let holder = call.user().holder();
-    for member in Grouping::read(call.registry(), part, settings).await?.members() {
+    for member in Grouping::of_setting(setting).members() {
         if !access.may_on_whole(&holder, Action::Pull, &member).await {
             let missing = Missing::new(&holder, Action::Pull, None)
                 .needed_to("read or push the settings of a group with a member that you may not read");
@@ -131,7 +142,7 @@ pub(in crate::http::v2) async fn require_manifest(
         && part.settings().is_some_and(|(of_settings, _)| of_settings == *stored)
         && let Ok(found) = call.registry().manifest(stored, reference).await
     {
-        Box::pin(require_members(call, &part, &found.manifest)).await?;
+        Box::pin(require_members_in(call, stored, &found.manifest, &found.content)).await?;
     }
     Box::pin(super::upstream_urls::require_manifest(call, stored, reference)).await?;
     match withholding(call, stored).await? {

@@ -45,6 +45,16 @@ pub(super) async fn require_manifest(
     if has_url { require_configure(call, stored).await } else { Ok(()) }
 }
 
+/// For the document of a record's section.
+pub(in crate::http::v2) async fn require_document(
+    call: &Call<'_>,
+    stored: &RepositoryName,
+    document: &[u8],
+) -> Result<(), Failure> {
+    let text = String::from_utf8_lossy(document);
+    if shortened(&text) == text { Ok(()) } else { require_configure(call, stored).await }
+}
+
 /// An upstream's indexes link to its files.
 pub(super) async fn require_blob(call: &Call<'_>, stored: &RepositoryName) -> Result<(), Failure> {
     if !is_direct(call, stored) {

@@ -1,4 +1,4 @@
-//! `GET /gossamer/v1/upstreams/REPOSITORY`, from which a plugin gets the login for the upstream of its own repository.
+//! The calls from which a plugin gets the records of its own repositories, and the logins for their upstreams.
 
 use std::sync::Arc;
 
@@ -13,8 +13,10 @@ use gossamer_registry::Registry;
 use gossamer_server_access::access::Principal;
 use gossamer_server_cache::cache::own_upstream;
 use gossamer_server_resources::resources::Resources;
+use gossamer_settings::calls::{GROUPS_PATH, RECORD_PATH, Record};
 use http::StatusCode;
 
+use super::admin::resources::problem;
 use super::handler::boxed;
 use super::problem::Problem;
 
@@ -22,11 +24,34 @@ use super::problem::Problem;
 pub(super) fn router(resources: &Arc<Resources>, registry: &Registry) -> Router {
     let state = (Arc::clone(resources), registry.clone());
     Router::new()
-        .route(&format!("{OWN_SETTINGS_PATH}{{*repository}}"), get(boxed(&state, show)))
+        .route(&format!("{OWN_SETTINGS_PATH}{{*repository}}"), get(boxed(&state, logins)))
+        .route(&format!("{RECORD_PATH}{{*repository}}"), get(boxed(resources, record)))
+        .route(GROUPS_PATH, get(boxed(resources, groups)))
         .with_state(())
 }
 
-async fn show(
+async fn record(
+    State(resources): State<Arc<Resources>>,
+    Extension(principal): Extension<Principal>,
+    Path(repository): Path<RepositoryName>,
+) -> Result<Json<Record>, Problem> {
+    if !is_its_plugin(&principal, &repository) {
+        return Err(Problem::new(StatusCode::FORBIDDEN, "only a repository's plugin gets its record"));
+    }
+    resources.reconcile_repository(repository.as_str()).await.map_err(|error| problem(&principal, error))?;
+    Ok(Json(resources.in_force().for_plugin(repository.as_str())))
+}
+
+async fn groups(
+    State(resources): State<Arc<Resources>>,
+    Extension(principal): Extension<Principal>,
+) -> Result<Json<Vec<RepositoryName>>, Problem> {
+    let in_force = resources.latest().await.map_err(|error| problem(&principal, error))?;
+    let names = in_force.groups().filter_map(|name| name.parse().ok());
+    Ok(Json(names.filter(|name| is_its_plugin(&principal, name)).collect()))
+}
+
+async fn logins(
     State((resources, registry)): State<(Arc<Resources>, Registry)>,
     principal: Option<Extension<Principal>>,
     Path(repository): Path<RepositoryName>,
