@@ -10,6 +10,7 @@ mod mirrors;
 mod namesakes;
 mod nested;
 mod patterns;
+mod records;
 mod repositories;
 mod sharing;
 mod upstreams;

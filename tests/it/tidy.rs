@@ -34,7 +34,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-access", &["disk", "egress", "oci"]),
     ("gossamer-rego", &["gotime", "oci"]),
     ("gossamer-policy", &["disk", "oci", "rego"]),
-    ("gossamer-registry", &["disk", "guards", "keep", "oci", "events", "tls"]),
+    ("gossamer-registry", &["disk", "guards", "keep", "oci", "events", "settings", "tls"]),
     ("gossamer-sinks", &["disk", "egress", "events", "oci", "wire"]),
     (
         "gossamer-agent",

@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use flate2::read::GzDecoder;
+use gossamer_oci::Manifest;
+use gossamer_settings::calls::DOCUMENT_HEADER;
+use gossamer_settings::{Blobs, Form, MirrorKind, Place};
 use gossamer_tests::process::Process;
 use gossamer_tests::{oci, tool, wait};
 use serde_json::Value;
@@ -162,7 +165,14 @@ impl Recording {
             if recorded["path"].as_str().unwrap().starts_with("/api/v1/guards/") {
                 recorded["json"].as_object_mut().unwrap().remove("warnings");
             }
+            // The revision of a format's settings is that of their stub now.
+            if recorded["path"].as_str().unwrap().contains("/repository/settings?") {
+                recorded["json"].as_object_mut().unwrap().remove("revision");
+            }
             let (path, hash) = (recorded["path"].as_str().unwrap(), recorded["sha256"].as_str());
+            if self.is_in_record(&client, path).await {
+                continue;
+            }
             let accept = if hash.is_some() { "*/*" } else { "application/json" };
             let answer = client.get(self.url(path)).header("accept", accept).send().await.unwrap();
             let (status, body) = (answer.status(), answer.bytes().await.unwrap());
@@ -174,12 +184,45 @@ impl Recording {
                     if path == "/v2/_catalog" {
                         leave_out_new_records(&mut now, &recorded["json"]);
                     }
+                    if path == "/api/v1/events" {
+                        leave_out_stubs(&mut now, &recorded["json"]);
+                    }
                     assert_extends(&now, &recorded["json"], path);
                 }
             }
         }
         answers.len()
     }
+
+    /// Whether the path is that of a document with settings, or of a blob that only such a document has needed. The record
+    /// must then have what it said, which the recorded answers of the plugins and the recorded export compare key by key.
+    async fn is_in_record(&self, client: &reqwest::Client, path: &str) -> bool {
+        let Some(path) = path.strip_prefix("/v2/") else { return false };
+        if let Some((part, blob)) = path.split_once("/blobs/") {
+            return Place::in_part(part).is_some_and(|place| is_blob_of_settings(&place, blob));
+        }
+        let Some(place) = path.split_once("/manifests/").and_then(|(part, tag)| Place::at(part, tag)) else {
+            return false;
+        };
+        let request = client.get(self.url(&format!("/v2/{path}"))).header(DOCUMENT_HEADER, "1");
+        let document = request.send().await.unwrap().bytes().await.unwrap();
+        let setting = place.read(&Manifest::parse(&document, None).unwrap(), &document, &Blobs::new());
+        assert!(place.form.shown(&setting).is_ok(), "{path}: {setting:?}");
+        true
+    }
+}
+
+/// The parts of pypi and yum also have pages and metadata.
+fn is_blob_of_settings(place: &Place, blob: &str) -> bool {
+    !matches!(place.form, Form::Pypi | Form::Mirror(MirrorKind::Yum)) || blob == oci::digest(b"")
+}
+
+/// The migration has replaced each document with settings by a stub.
+fn leave_out_stubs(page: &mut Value, then: &Value) {
+    let recorded = then["events"].as_array().unwrap().len();
+    let is_stub = |event: &Value| Place::in_part(event["repository"].as_str().unwrap()).is_some();
+    let later = page["events"].as_array_mut().unwrap().split_off(recorded);
+    assert!(later.iter().all(is_stub), "{later:?}");
 }
 
 /// The groups have recorded the sources of the names that the earlier requests have asked for.

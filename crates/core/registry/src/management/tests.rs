@@ -1,7 +1,11 @@
 //! Resources, their history and the quotas of teams, in either database.
 
+use gossamer_settings::{Place, Setting};
+
 use super::*;
+use crate::records::PutStub;
 use crate::testing::{Fixture, author, name};
+use crate::{Condition, DigestMatch, Past, PutManifest, Replaced};
 
 fn entry(team: &str, item: &str, record: &str) -> HistoryEntry {
     let repository = Some(format!("{team}/web"));
@@ -141,4 +145,40 @@ async fn a_teams_quota_counts_its_images_and_its_repositories_of_every_format() 
     fixture.image("shop/api", "v1", b"1").await;
     share(None);
     fixture.image("shop/more", "v1", b"1").await;
+}
+
+#[tokio::test]
+async fn records_and_their_stubs_are_stored_together_or_not_at_all() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let stub = |repository: &str, condition| {
+        let place = Place::of_clean_up(repository).unwrap();
+        let put = PutManifest {
+            repository: place.part.clone(),
+            reference: place.tag.clone().into(),
+            tags: Vec::new(),
+            content_type: None,
+            condition,
+            kept: Vec::new(),
+            content: place.stub(&Setting::lost("any")).content.into(),
+            author: author(),
+        };
+        PutStub { place, put, past: Past::default(), replaced: Replaced::Goes }
+    };
+    let first = stub("artifacts/npm/a", Condition::default());
+    let unmet =
+        stub("artifacts/npm/b", Condition { if_match: Some(DigestMatch::Anything), if_none_match: None });
+    let version = registry.resources_version().await.unwrap();
+    let refused = registry.change_records(change(version, "a", Some("1")), &[first.clone(), unmet]).await;
+    assert!(matches!(refused, Err(Error::Conflict(_))), "{refused:?}");
+    assert_eq!(registry.resources_version().await.unwrap(), version);
+    assert_eq!(registry.tagged_places().await.unwrap(), []);
+
+    let stubs = [first];
+    let events = registry.change_records(change(version, "a", Some("1")), &stubs).await.unwrap();
+    assert!(matches!(events.as_deref(), Some([Some(_)])), "{events:?}");
+    let late = [stub("artifacts/npm/c", Condition::default())];
+    assert_eq!(registry.change_records(change(version, "c", Some("1")), &late).await.unwrap(), None);
+    let tagged = registry.tagged_places().await.unwrap();
+    assert_eq!(tagged.iter().map(|(place, _)| place).collect::<Vec<_>>(), [&stubs[0].place]);
 }
