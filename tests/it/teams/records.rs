@@ -62,6 +62,14 @@ async fn a_file_changes_all_its_repositories_or_none_and_writers_at_once_lose_no
     admin.is_refused("apply -f both.toml", "is a snapshot");
     assert_eq!(without_stamp(&admin.run("export")), before);
 
+    let group = |name, member| {
+        format!(
+            "[[repositories]]\nname = 'artifacts/npm/{name}'\nsettings = {{ includes = ['npm/{member}'] }}\n"
+        )
+    };
+    std::fs::write(mesh.path("circle.toml"), group("a", "b") + &group("b", "a")).unwrap();
+    admin.is_refused("apply -f circle.toml", "circle");
+
     std::thread::scope(|scope| {
         for number in 0..4 {
             let admin = &admin;
@@ -90,6 +98,13 @@ async fn the_registry_has_only_a_stub_of_settings_which_come_back_with_it() {
     let stub = admin.request(Method::GET, &path("proxy")).send().await.unwrap().text().await.unwrap();
     assert!(stub.contains("dev.gossamer.record") && !stub.contains("up.example"), "{stub}");
     assert!(!admin.run("events --output json").contains("secret-token"));
+
+    let observer = admin.add_user("olga");
+    admin.run("rule set watching --principals user/olga --rights observe");
+    for command in ["export", "activity --output json"] {
+        let seen = observer.run(command);
+        assert!(seen.contains("up.example") && !seen.contains("secret-token"), "{seen}");
+    }
 
     let pushed = admin.request(Method::PUT, &path("copy")).body(stub).send().await.unwrap();
     assert_eq!(pushed.status(), 400, "a copy of the stub would have no settings");

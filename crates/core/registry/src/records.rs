@@ -48,7 +48,7 @@ impl Registry {
         Arc::clone(&self.inner.records.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub fn go_by(&self, records: Arc<dyn Records>) {
+    pub fn set_records(&self, records: Arc<dyn Records>) {
         *self.inner.records.write().unwrap_or_else(PoisonError::into_inner) = records;
     }
 

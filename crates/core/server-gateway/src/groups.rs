@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use gossamer_oci::files::supplied;
 use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::records::Records;
+use gossamer_settings::MEMBERS_MAX;
 use gossamer_settings::{Sections, Selection, Setting, Settings};
-
-const MEMBERS_MAX: usize = 128;
 
 /// Empty for settings that cannot be read, which their format does not use either.
 #[derive(Clone, Copy, Debug)]

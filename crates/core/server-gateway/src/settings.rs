@@ -63,7 +63,11 @@ pub async fn in_manifest(
 
 /// The origin of the repository's upstream with the first part of its path. None unless it has an upstream with a path.
 pub async fn upstream_start(registry: &Registry, part: &Part) -> Result<Option<String>, Error> {
-    let settings = of(registry, part.repository.as_str(), Some(part)).await?.unwrap_or_default();
+    let Some(settings) = of(registry, part.repository.as_str(), Some(part)).await? else { return Ok(None) };
+    if settings.is_null() {
+        // Any URL may be that of the upstream.
+        return Ok(Some("://".to_owned()));
+    }
     let url = settings.get("upstream").and_then(Value::as_str).unwrap_or_default();
     // The scheme, nothing, the host, and that part.
     let start: Vec<_> = url.trim_end_matches('/').split('/').take(4).collect();

@@ -132,12 +132,12 @@ impl Activity {
     async fn entry(&self, event: &Event, summary: Summary) -> Option<HistoryEntry> {
         let Event { repository: stored, tag, digest, .. } = event;
         let is_settings = tag.as_ref().is_some_and(|tag| self.gateway.access.is_settings(stored, tag));
-        // The change of a record stores its own entry.
+        let action = action(event, &summary, is_settings)?;
         let manifest = if is_settings { payload(event) } else { None };
-        if manifest.as_ref().is_some_and(|found| is_stub(&found.manifest)) {
+        // The change of a record stores its own entry.
+        if action == "configure" && manifest.as_ref().is_some_and(|found| is_stub(&found.manifest)) {
             return None;
         }
-        let action = action(event, &summary, is_settings)?;
         // The deletion of a report must not read like that of its package.
         let names_package = summary.kind != ContentKind::Attached || action == "attach";
         let settings = match &manifest {

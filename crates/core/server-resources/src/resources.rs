@@ -401,11 +401,18 @@ impl Resources {
         if is_dry_run {
             return Ok(Some(Committed { report, sections: Vec::new() }));
         }
-        let history = author.map(|author| history_of(&report.changes, [&state, &next], author, now));
-        let change = ResourceChange { expected: state.version, writes, history: history.unwrap_or_default() };
+        let recorded = recorded(&report.changes, [&state, &next]);
+        let shares = next.shares();
+        let entries =
+            |author| recorded.iter().map(|it| history_entry(it, team_of(it, &shares), author, now)).collect();
+        let change = ResourceChange {
+            expected: state.version,
+            writes,
+            history: author.map(entries).unwrap_or_default(),
+        };
         let Some(events) = self.registry.change_records(change, &stubs).await? else { return Ok(None) };
         if let Some(author) = author {
-            report.changes.iter().for_each(|change| audit(change, author));
+            recorded.iter().for_each(|change| audit(change, author));
         }
         self.settle_archives(&held, &needed, &principal.name()).await?;
         // Tokens say in whole seconds when they were issued, and a new one must not count as ended.
@@ -468,21 +475,16 @@ fn team_of(change: &api::ResourceChange, shares: &TeamShares) -> Option<String> 
     Kind::ALL.into_iter().find(|kind| kind.word() == change.kind)?.team(&change.name, shares)
 }
 
-fn history_of(
-    changes: &[api::ResourceChange],
-    [before, after]: [&State; 2],
-    author: &Principal,
-    at: OffsetDateTime,
-) -> Vec<HistoryEntry> {
-    let shares = after.shares();
-    let mut entries = Vec::new();
-    for mut change in changes.iter().cloned() {
-        if change.kind == Kind::Repository.word() && after.has_new_section(before, &change.name) {
+/// The changes as the history and the audit log have them.
+fn recorded(changes: &[api::ResourceChange], [before, after]: [&State; 2]) -> Vec<api::ResourceChange> {
+    let mut recorded = changes.to_vec();
+    for change in recorded.iter_mut().filter(|change| change.kind == Kind::Repository.word()) {
+        if after.has_new_section(before, &change.name) {
             "configure".clone_into(&mut change.action);
         }
-        entries.push(history_entry(&change, team_of(&change, &shares), author, at));
+        values::abridge(change);
     }
-    entries
+    recorded
 }
 
 fn history_entry(

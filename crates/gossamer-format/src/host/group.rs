@@ -28,6 +28,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, try_join_all};
 use gossamer_sdk::Delegation;
+use gossamer_settings::MEMBERS_MAX;
 pub(super) use gossamer_settings::{HidingUploads, Selection};
 
 use super::Shared;
@@ -38,9 +39,6 @@ use crate::{Error, Result};
 pub(super) use findings::Findings;
 use member::{Member, Step};
 pub use uploads::GROUP;
-
-/// With the group itself. One that is included twice counts twice.
-const MEMBERS_MAX: usize = 128;
 
 /// A group during one request.
 pub(super) struct Group {

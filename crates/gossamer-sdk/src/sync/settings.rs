@@ -15,7 +15,9 @@ use serde_json::json;
 use crate::beskar::{Answer, ApiError, Parameters};
 use crate::document::FORMAT;
 use crate::layout::{Layout, Repository};
-use crate::{CoreStep, Digest, DocumentError, PluginError, Position, Precondition, RegistryClient, Sequence};
+use crate::{
+    CoreStep, Digest, DocumentError, PluginError, Position, Precondition, RegistryClient, Sequence, Tagged,
+};
 
 /// What is particular to the settings of one of these plugins.
 pub trait MirrorSettings<L: Layout>: Send + Sync + 'static {
@@ -53,12 +55,7 @@ pub trait MirrorSettings<L: Layout>: Send + Sync + 'static {
         expected: Precondition,
     ) -> impl Future<Output = Result<Digest, ApiError>> + Send {
         async move {
-            let place = Place::of_content(repository.as_str())
-                .ok_or_else(|| ApiError::NotFound(repository.to_string()))?;
-            let stored =
-                self.registry().put_setting(&place, &Setting::Mirror(json!(properties)), expected).await?;
-            let stored = stored
-                .ok_or_else(|| ApiError::Aborted("the repository was changed at the same time".to_owned()))?;
+            let stored = write(self.registry(), repository.as_str(), properties, expected).await?;
             self.settle(repository, stored.event).await?;
             Ok(stored.manifest)
         }
@@ -97,6 +94,18 @@ pub async fn read<T: DeserializeOwned>(
     let parsed =
         FORMAT.from_json(properties.to_string().as_bytes()).map_err(|error| unreadable(error.to_string()))?;
     Ok(Some((section.revision, parsed)))
+}
+
+/// Replaces them, unless another writer has since they were read.
+pub async fn write(
+    registry: &RegistryClient,
+    repository: &str,
+    properties: &(impl Serialize + Sync),
+    expected: Precondition,
+) -> Result<Tagged, ApiError> {
+    let place = Place::of_content(repository).ok_or_else(|| ApiError::NotFound(repository.to_owned()))?;
+    let stored = registry.put_setting(&place, &Setting::Mirror(json!(properties)), expected).await?;
+    stored.ok_or_else(|| ApiError::Aborted("the repository was changed at the same time".to_owned()))
 }
 
 /// The routes, below `/artifacts/PLUGIN/api/v1`.

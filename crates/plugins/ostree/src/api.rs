@@ -7,8 +7,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters, required, swagger};
-use gossamer_sdk::sync::check_interval;
 use gossamer_sdk::sync::settings::{MirrorKind, MirrorSettings, Probe};
+use gossamer_sdk::sync::{self, check_interval};
 use gossamer_sdk::{Digest, PluginError, Position, Precondition, RegistryClient};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -18,7 +18,7 @@ use crate::format::{Format, Repository};
 use crate::settings::{self, Properties, Remote, Request};
 use crate::state::Ostree;
 use crate::store::Store;
-use crate::summaries::{SUMMARY, Summaries};
+use crate::summaries::{SUMMARY, Source as _, Summaries};
 use crate::{push, refs};
 
 /// The parameters of a call, whose `properties` are a `P`.
@@ -77,6 +77,18 @@ impl Ostree {
         Store::new(&self.files, repository)
     }
 
+    async fn write(
+        &self,
+        repository: &Repository,
+        properties: &Properties,
+        expected: Precondition,
+    ) -> Result<Digest, ApiError> {
+        let written =
+            sync::settings::write(self.registry(), repository.as_str(), properties, expected).await?;
+        self.files.until_event_handled(repository, written.event).await?;
+        Ok(written.manifest)
+    }
+
     async fn change(
         &self,
         repository: &Repository,
@@ -84,7 +96,7 @@ impl Ostree {
     ) -> Result<Answer, ApiError> {
         let (mut properties, precondition) = self.store(repository).properties().await?;
         change(&mut properties)?;
-        self.save(repository, &properties, precondition).await.map(drop).map(done)
+        self.write(repository, &properties, precondition).await.map(drop).map(done)
     }
 
     async fn refs(&self, repository: &Repository) -> Result<Value, ApiError> {
@@ -139,7 +151,18 @@ impl MirrorSettings<Format> for Ostree {
     }
 
     async fn settle(&self, repository: &Repository, event: Option<Position>) -> Result<(), ApiError> {
-        self.files.until_event_handled(repository, event).await
+        self.files.until_event_handled(repository, event).await?;
+        // Clients need a config and a summary. A schedule has begun a sync by now, which brings the upstream's.
+        let (_, properties) = self.read(repository).await?;
+        let is_scheduled = properties.sync.is_some_and(|sync| sync.sync_every_seconds > Some(0));
+        let store = self.store(repository);
+        if !is_scheduled
+            && self.scheduler.ensure_idle(repository).is_ok()
+            && store.read("config").await?.is_none()
+        {
+            push::summarise(&self.publisher, &store).await?;
+        }
+        Ok(())
     }
 
     async fn probe(
@@ -177,7 +200,7 @@ async fn create(
         ));
     }
     match plugin.store(&repository).properties().await {
-        Err(ApiError::NotFound(_)) => plugin.save(&repository, &properties, Precondition::Nothing).await?,
+        Err(ApiError::NotFound(_)) => plugin.write(&repository, &properties, Precondition::Nothing).await?,
         Err(error) => return Err(error),
         Ok(_) => return Err(ApiError::AlreadyExists(repository.to_string())),
     };
@@ -292,7 +315,7 @@ async fn sync(
         }
     };
     remote.url().and_then(|_| remote.keys()).map_err(ApiError::InvalidArgument)?;
-    plugin.save(&repository, &properties, precondition).await?;
+    plugin.write(&repository, &properties, precondition).await?;
     let is_scheduled = request.sync_every_seconds.is_some_and(|every| every > 0);
     match plugin.scheduler.begin(&repository, (remote, request)).await {
         Err(ApiError::Aborted(_)) if is_scheduled => {} // the new schedule has begun it

@@ -26,4 +26,4 @@ pub use place::{Encoded, Form, Place};
 #[doc(hidden)]
 pub use record::{Section, Sections, Setting, Unreadable};
 #[doc(hidden)]
-pub use settings::{HIDDEN, HidingUploads, Invalid, Selection, Settings};
+pub use settings::{HIDDEN, HidingUploads, Invalid, MEMBERS_MAX, Selection, Settings};

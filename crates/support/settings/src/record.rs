@@ -73,12 +73,19 @@ impl Sections {
         self.clean_up.as_ref().is_some_and(|section| section.setting.keep() != Ok(&KeepRule::default()))
     }
 
-    /// Why one of them cannot be read.
-    pub fn damage(&self) -> Option<&str> {
-        let mut settings = self.content.iter().chain(&self.clean_up).map(|section| &section.setting);
-        settings.find_map(|setting| match setting {
-            Setting::Unreadable(unreadable) => Some(unreadable.reason.as_str()),
+    /// Says which of them cannot be read, why, and how to replace it.
+    pub fn damage(&self) -> Option<String> {
+        let reason = |section: &Option<Section>| match &section.as_ref()?.setting {
+            Setting::Unreadable(unreadable) => Some(unreadable.reason.clone()),
             Setting::Packages(_) | Setting::Mirror(_) | Setting::Keep(_) => None,
+        };
+        if let Some(reason) = reason(&self.content) {
+            return Some(format!(
+                "its settings cannot be read ({reason}): apply a file that has all of them, or for a mirror use `gossamer repo set --force`"
+            ));
+        }
+        reason(&self.clean_up).map(|reason| {
+            format!("its clean-up cannot be read ({reason}): set it again with `gossamer repo keep`")
         })
     }
 }

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
+/// A group has fewer members, nested ones included.
+pub const MEMBERS_MAX: usize = 128;
 /// In place of a member that the caller may not read.
 pub const HIDDEN: &str = "(hidden)";
 

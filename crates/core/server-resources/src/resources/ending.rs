@@ -60,16 +60,21 @@ impl Resources {
         if has_settings {
             self.mark_ending(name, Some(part)).await?;
         }
-        let deleted = deleting.await;
-        if deleted.is_ok() {
-            self.reconcile_part(user, part.as_str()).await?;
-            self.end_settings(part).await?;
-        }
-        // In an outage, the catalog may have made the deletion all the same.
-        if has_settings && deleted.as_ref().err().is_none_or(|error| error.outage().is_none()) {
+        let deleted = self.with_stubs(user, part, deleting).await;
+        let is_settled = match &deleted {
+            Ok(_) => self.end_settings(part).await.map(|()| true)?,
+            // After any other failure, the catalog may have made the deletion all the same.
+            Err(error) => matches!(
+                error,
+                Error::Registry(
+                    gossamer_registry::Error::NameUnknown(_) | gossamer_registry::Error::Fenced { .. }
+                )
+            ),
+        };
+        if has_settings && is_settled {
             self.mark_ending(name, None).await?;
         }
-        Ok(deleted?)
+        deleted
     }
 
     /// Finishes what other cores have left unfinished, and drops what can no longer come back. Never returns.

@@ -113,7 +113,7 @@ impl Resources {
 
         state.keys = state.wrapped.open(&self.wrapping(), &[&present.keys, learned]);
         let state = Arc::new(state);
-        self.registry.go_by(Arc::<State>::clone(&state));
+        self.registry.set_records(Arc::<State>::clone(&state));
         self.in_force.send_replace(InForce(Arc::clone(&state)));
         reading.can_continue = can_continue;
         Ok(state)

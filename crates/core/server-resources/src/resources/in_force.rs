@@ -58,11 +58,12 @@ impl InForce {
 
     /// One sentence for each repository whose format's settings cannot be read.
     pub fn damaged_settings(&self) -> Vec<String> {
-        let damaged = self.0.repositories_with(Aspect::Damaged);
-        let sentence = |(name, reason): (&str, &str)| {
-            format!("the settings of {} cannot be read: {reason}", name.trim_start_matches("artifacts/"))
-        };
-        damaged.filter_map(|(name, it)| Some((name, it.sections.damage()?))).map(sentence).collect()
+        let mut sentences = Vec::new();
+        for (name, repository) in self.0.repositories_with(Aspect::Damaged) {
+            let name = name.trim_start_matches("artifacts/");
+            sentences.extend(repository.sections.damage().map(|damage| format!("{name}: {damage}")));
+        }
+        sentences
     }
 
     pub fn guards(&self) -> Arc<gossamer_guards::GuardSet> {

@@ -23,7 +23,7 @@ impl Resources {
 
     pub(super) async fn hide_members_in(&self, principal: &Principal, changes: &mut [api::ResourceChange]) {
         for change in changes.iter_mut().filter(|change| change.kind == Kind::Repository.word()) {
-            if !change.name.starts_with("artifacts/") || !self.is_of_records(&change.name) {
+            if !change.name.starts_with("artifacts/") || !self.has_settings_in_record(&change.name) {
                 continue;
             }
             for resource in change.before.iter_mut().chain(&mut change.after) {

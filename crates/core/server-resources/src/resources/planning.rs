@@ -40,7 +40,7 @@ pub(super) struct Planning<'a> {
 }
 
 impl Resources {
-    /// It asks the format only about what differs, and stores nothing.
+    /// It asks the format only about what differs. The format stores no settings, and only a group notes its names' sources.
     pub(super) async fn plan_sections(
         &self,
         planning: Planning<'_>,
@@ -231,6 +231,12 @@ impl Draft<'_> {
             self.put_section(place, setting, Push::by(caller.name))
                 .and_then(|()| self.check_room_for(place, caller.is_administrator))
                 .map_err(|error| error.about(Kind::Repository, name))?;
+        }
+        // The format has checked each group against the stored ones, and not against the others of this change.
+        for SectionChange { place, .. } in changes.iter().filter(|change| change.place.form != Form::CleanUp)
+        {
+            let name = place.repository.as_str();
+            self.view().state.check_members(name).map_err(|error| error.about(Kind::Repository, name))?;
         }
         Ok(())
     }

@@ -6,8 +6,9 @@ use gossamer_registry::clean_up::is_wide;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::api;
+use gossamer_server_base::origins::shortened;
 use gossamer_settings::Form;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::aspects::Aspect;
 use super::draft::UNSET;
@@ -263,22 +264,46 @@ impl Resources {
         let name = document.name.clone();
         if !is_of_format(&name) {
             return Ok(None);
-        } else if !self.is_of_records(&name) {
+        } else if !self.has_settings_in_record(&name) {
             let part = FormatPart::read(client, parse_name(&name)?).await;
             let part = part.map_err(|error| error.about(Kind::Repository, &name))?;
             part.add_to(document);
             return Ok(Some(part));
         }
         let sections = state.sections(&name);
-        if let Some(reason) = sections.damage() {
-            let damaged =
-                format!("its settings cannot be read, so replace them as `gossamer doctor` says: {reason}");
-            return Err(Error::Conflict(damaged).about(Kind::Repository, &name));
+        if let Some(damage) = sections.damage() {
+            return Err(Error::Conflict(damage).about(Kind::Repository, &name));
         } else if sections.content.is_none() {
             format_values(Form::of_content(&name), None).add_to(document);
         }
         self.hide_members(client.principal(), &mut document.settings).await;
+        self.hide_paths(client.principal(), document).await?;
         Ok(None)
+    }
+
+    /// The path of an upstream's URL may have a token, which observers must not read.
+    async fn hide_paths(
+        &self,
+        principal: &Principal,
+        document: &mut api::RepositoryResource,
+    ) -> Result<(), Error> {
+        let url = document.upstream.as_ref().map_or("", |upstream| &upstream.url);
+        let settings = json!(document.settings).to_string();
+        let [short_url, short_settings] = [url, &settings].map(|text| shortened(text).into_owned());
+        if (short_url == url && short_settings == settings)
+            || self
+                .access
+                .require_configure(principal, Action::Update, &parse_name(&document.name)?)
+                .await
+                .is_ok()
+        {
+            return Ok(());
+        }
+        document.settings = serde_json::from_str(&short_settings).map_err(Error::invalid)?;
+        if let Some(upstream) = &mut document.upstream {
+            upstream.url = short_url;
+        }
+        Ok(())
     }
 
     /// Like [`whole_repository`](Self::whole_repository), with what it inherits.
@@ -318,7 +343,8 @@ impl Resources {
         }
         // These may say nothing so far.
         let damaged = state.repositories_with(Aspect::Damaged).map(|(name, _)| name);
-        let of_plugins = with_settings.iter().map(String::as_str).filter(|name| !self.is_of_records(name));
+        let of_plugins =
+            with_settings.iter().map(String::as_str).filter(|name| !self.has_settings_in_record(name));
         for name in damaged.filter(|name| with_settings.contains(*name)).chain(of_plugins).collect::<Vec<_>>()
         {
             if self.may_see(client.principal(), Kind::Repository, name).await {

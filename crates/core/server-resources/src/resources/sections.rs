@@ -1,12 +1,13 @@
 //! The sections of a record, which have the settings of a repository's format: how a draft changes them. Pure.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use gossamer_events::Origin;
 use gossamer_oci::{Digest, Tag};
 use gossamer_registry::records::{PutStub, Records};
 use gossamer_registry::{Author, Condition, Past, PutManifest, Replaced};
-use gossamer_settings::{Form, Place, Section, Sections, Setting};
+use gossamer_settings::{Form, MEMBERS_MAX, Place, Section, Sections, Setting};
 use serde_json::json;
 
 use super::Error;
@@ -51,6 +52,10 @@ impl Push {
 /// The name of the mark that has what this stub has stood for.
 pub(super) fn mark_of_stub(place: &Place, stub: &Digest) -> String {
     format!("{}@{stub}", place.part)
+}
+
+pub(super) fn place_of_mark(name: &str) -> Option<Place> {
+    Place::in_part(name.split_once('@')?.0)
 }
 
 // === impl Draft ===
@@ -123,11 +128,21 @@ impl Draft<'_> {
     pub(super) fn check_room_for_sections(&self) -> Result<(), Error> {
         let state = self.view().state;
         for team in state.teams_of(&self.grown_sections) {
+            let shares = state.shares();
             let records = state.of_team_or_none(Kind::Repository, team.as_deref(), self.formats);
             let sections =
                 records.values().filter_map(|record| record.as_repository()).map(|it| &it.sections);
             let sizes: Vec<_> = sections.filter(|it| !it.is_empty()).map(size).collect();
-            if sizes.len() > TEAM_COUNT_MAX || sizes.iter().sum::<usize>() > TEAM_BYTES_MAX {
+            // Deleted settings take room until they can no longer be brought back.
+            let mut bytes: usize = sizes.iter().sum();
+            for name in state.marked(ENDED_SECTION) {
+                if place_of_mark(&name)
+                    .is_some_and(|it| Kind::Guard.team(it.repository.as_str(), &shares) == team)
+                {
+                    bytes += state.mark(ENDED_SECTION, &name).map_or(0, str::len);
+                }
+            }
+            if sizes.len() > TEAM_COUNT_MAX || bytes > TEAM_BYTES_MAX {
                 return Err(Error::Conflict(format!(
                     "only an administrator can store more settings of formats than {TEAM_BYTES_MAX} bytes, or than those of \
                      {TEAM_COUNT_MAX} repositories, for one team"
@@ -172,6 +187,30 @@ impl State {
             section.is_some() && section != before.sections(name).get(form)
         };
         is_new(Form::of_content(name)) || is_new(Form::CleanUp)
+    }
+
+    /// Refuses a group that includes itself, or too many others.
+    pub(super) fn check_members(&self, group: &str) -> Result<(), Error> {
+        let mut seen = BTreeSet::new();
+        let mut unread = vec![group.to_owned()];
+        while let Some(name) = unread.pop() {
+            for inclusion in
+                self.sections(&name).packages().into_iter().flat_map(|settings| &settings.includes)
+            {
+                let member = format!("artifacts/{}", inclusion.repository);
+                if member == group {
+                    return Err(Error::invalid("groups cannot form a circle: a member includes this group"));
+                } else if seen.insert(member.clone()) {
+                    unread.push(member);
+                }
+            }
+            if seen.len() >= MEMBERS_MAX {
+                return Err(Error::invalid(format!(
+                    "a group has fewer than {MEMBERS_MAX} members, nested ones included"
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// The places of all sections.

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use gossamer_events::Sequence;
-use gossamer_oci::{Digest, Manifest};
+use gossamer_oci::{Digest, Manifest, RepositoryName};
 use gossamer_registry::{Condition, DigestMatch};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_base::tracing::info;
@@ -14,7 +14,7 @@ use gossamer_settings::stub::is_stub;
 use gossamer_settings::{Form, Place, Section, Setting};
 
 use super::draft::{Caller, Draft};
-use super::sections::{ENDED_SECTION, Push, mark_of_stub};
+use super::sections::{ENDED_SECTION, Push, mark_of_stub, place_of_mark};
 use super::state::State;
 use super::{ATTEMPTS_MAX, Error, Request, Resources};
 
@@ -31,7 +31,7 @@ enum Correction {
 
 impl Resources {
     /// Whether the repository's plugin goes by the record. Other plugins keep their own settings.
-    pub fn is_of_records(&self, repository: &str) -> bool {
+    pub fn has_settings_in_record(&self, repository: &str) -> bool {
         let state = self.in_force().0;
         let is_declared = || {
             let part = self.access.part(&Place::of_content(repository)?.part)?;
@@ -43,8 +43,8 @@ impl Resources {
     }
 
     /// Whether the record takes what a manifest in this place says.
-    pub fn takes(&self, place: &Place, manifest: &Manifest) -> bool {
-        place.is_meant_by(manifest) || self.is_of_records(place.repository.as_str())
+    pub fn belongs_in_record(&self, place: &Place, manifest: &Manifest) -> bool {
+        place.is_meant_by(manifest) || self.has_settings_in_record(place.repository.as_str())
     }
 
     /// Replaces a section with what `user` has pushed, whose rights the caller has checked. Returns the event.
@@ -55,7 +55,9 @@ impl Resources {
         setting: &Setting,
         push: &Push,
     ) -> Result<Option<Sequence>, Error> {
-        let is_administrator = self.access.may_everywhere(user, Action::Administer).await;
+        // A plugin that acts for nobody only copies settings to a snapshot, or reserves a name.
+        let is_administrator = place.part.plugin().is_some_and(|plugin| *user == Principal::Plugin(plugin))
+            || self.access.may_everywhere(user, Action::Administer).await;
         let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
             draft.put_section(place, setting, push.clone())?;
             draft.check_room_for(place, is_administrator)
@@ -69,13 +71,21 @@ impl Resources {
         Ok(committed.sections.first().and_then(|(_, event)| *event))
     }
 
-    /// Call this after `user` has deleted something in an OCI repository, or brought it back.
-    pub async fn reconcile_part(&self, user: &Principal, part: &str) -> Result<(), Error> {
-        let Some(place) = Place::in_part(part) else { return Ok(()) };
-        self.reconcile(&[place], Some(user)).await?;
-        // Its plugin may have asked for the record in between, and so have made the change.
-        self.until_followed().await;
-        Ok(())
+    /// Has the record follow what `changing` deletes in an OCI repository for `user`, or brings back there.
+    pub async fn with_stubs<T>(
+        &self,
+        user: &Principal,
+        part: &RepositoryName,
+        changing: impl Future<Output = Result<T, gossamer_registry::Error>>,
+    ) -> Result<T, Error> {
+        let Some(place) = Place::in_part(part.as_str()) else { return Ok(changing.await?) };
+        let before = self.in_force().0.revision(&place);
+        let changed = changing.await?;
+        self.reconcile(std::slice::from_ref(&place), Some(user)).await?;
+        if self.in_force().0.revision(&place) != before {
+            self.until_followed().await;
+        }
+        Ok(changed)
     }
 
     /// A plugin hears of a deletion at once, and a core may have stopped before it has changed the record.
@@ -156,7 +166,7 @@ impl Resources {
         // While the core starts, no plugin has said yet what it is.
         let is_bundled =
             place.part.plugin().is_some_and(|plugin| state.defined.bundled.contains(plugin.as_str()));
-        if !is_bundled && !self.takes(place, &found.manifest) {
+        if !is_bundled && !self.belongs_in_record(place, &found.manifest) {
             return Ok(None);
         }
         let setting = self.registry.read_document(place, &found.manifest, &found.content).await?;
@@ -167,7 +177,7 @@ impl Resources {
     pub(super) async fn obsolete_sections(&self, state: &State) -> Result<Vec<String>, Error> {
         let mut obsolete = Vec::new();
         for name in state.marked(ENDED_SECTION) {
-            let Some(place) = name.split_once('@').and_then(|(part, _)| Place::in_part(part)) else {
+            let Some(place) = place_of_mark(&name) else {
                 continue;
             };
             let (deleted, is_partial) = self.registry.deletions(place.part.clone()).await?;

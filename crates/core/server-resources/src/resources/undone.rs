@@ -1,4 +1,4 @@
-//! Finds the changes that a file would undo, in the history of resources and of the settings that formats keep. Pure.
+//! Finds the changes that a file would undo, in the history of resources and of the settings that plugins have stored. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -173,7 +173,7 @@ impl<'a> ChangesSince<'a> {
     fn may_have_lost_change(&self, item: &str) -> bool {
         self.lost.iter().any(|(position, lost)| {
             let mut later = self.applied.iter().filter(|(at, _)| at > position);
-            // What a format keeps is in no record of withdrawals.
+            // What a plugin keeps itself is in no record of withdrawals.
             let may_be_lost = lost.items.contains(item) || item.starts_with("repository/artifacts/");
             may_be_lost && !later.any(|(_, applied)| applied.items.contains(item))
         })

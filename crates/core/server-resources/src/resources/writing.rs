@@ -175,7 +175,7 @@ impl Resources {
             Some(applying) if migrations::is_complete(applying.stamp.as_ref()) => Knowledge::Exported,
             Some(_) | None => Knowledge::Unknown,
         };
-        if self.is_of_records(name) {
+        if self.has_settings_in_record(name) {
             let is_dry_run = applying.is_some_and(|applying| applying.is_dry_run);
             let planning = Planning { client, state, wanted, knowledge, options, is_dry_run };
             plan.sections.extend(self.plan_sections(planning, &mut plan.notes).await?);

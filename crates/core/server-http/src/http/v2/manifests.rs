@@ -60,13 +60,15 @@ pub(super) async fn answer(
         },
         Method::DELETE => {
             deletes::manifest(call, &repository, &reference).await?;
-            let sequence = match reference {
-                Reference::Tag(tag) => call.registry().delete_tag(&repository, &tag, author(call)).await?,
-                Reference::Digest(digest) => {
-                    call.registry().delete_manifest(&repository, &digest, author(call)).await?
+            let deleting = async {
+                match reference {
+                    Reference::Tag(tag) => call.registry().delete_tag(&repository, &tag, author(call)).await,
+                    Reference::Digest(digest) => {
+                        call.registry().delete_manifest(&repository, &digest, author(call)).await
+                    }
                 }
             };
-            records::reconcile(call, &repository).await?;
+            let sequence = records::with_stubs(call, &repository, deleting).await?;
             let mut response = StatusCode::ACCEPTED.into_response();
             name_event(response.headers_mut(), call, sequence);
             Ok(response)

@@ -8,7 +8,7 @@ use gossamer_registry::{Past, PutManifest, Stored, StoredManifest};
 use gossamer_server_resources::resources::{self, Push, Resources};
 use gossamer_settings::calls::DOCUMENT_HEADER;
 use gossamer_settings::stub::is_stub;
-use gossamer_settings::{Place, Setting};
+use gossamer_settings::{Form, Place, Setting};
 use http::Method;
 
 use super::error::Failure;
@@ -28,7 +28,9 @@ pub(super) async fn push(call: &Call<'_>, put: &PutManifest, past: Past) -> Resu
     // The registry refuses what cannot be parsed, or has another digest.
     let Ok(manifest) = Manifest::parse(&put.content, put.content_type.as_ref()) else { return Ok(None) };
     let digest = pushes::digest(put);
-    if !resources.takes(&place, &manifest) || put.reference.digest().is_some_and(|named| *named != digest) {
+    if !resources.belongs_in_record(&place, &manifest)
+        || put.reference.digest().is_some_and(|named| *named != digest)
+    {
         return Ok(None);
     }
     if tags.len() > 1 {
@@ -69,7 +71,7 @@ pub(super) async fn document(
         .ok_or_else(|| Failure::NotYet(format!("the settings of {} are changing", place.repository)))?;
     parts::require_members(call, &setting).await?;
     let encoded = place.document(&setting);
-    upstream_urls::require_document(call, stored, &encoded.content).await?;
+    upstream_urls::require_document(call, stored, &setting).await?;
     let manifest = Manifest::parse(&encoded.content, None).map_err(gossamer_registry::Error::from)?;
     let document =
         Arc::new(StoredManifest { digest: encoded.digest, content: encoded.content.into(), manifest });
@@ -80,10 +82,32 @@ pub(super) fn wants_document(call: &Call<'_>) -> bool {
     call.headers().contains_key(DOCUMENT_HEADER)
 }
 
-/// Call this after something was deleted in an OCI repository, or brought back.
-pub(super) async fn reconcile(call: &Call<'_>, stored: &RepositoryName) -> Result<(), Failure> {
-    let Some(resources) = resources(call) else { return Ok(()) };
-    Box::pin(resources.reconcile_part(call.user(), stored.as_str())).await.map_err(failure)
+/// For a deletion in an OCI repository, or its undo.
+pub(super) async fn with_stubs<T>(
+    call: &Call<'_>,
+    stored: &RepositoryName,
+    changing: impl Future<Output = Result<T, gossamer_registry::Error>>,
+) -> Result<T, Failure> {
+    match resources(call) {
+        Some(resources) => {
+            Box::pin(resources.with_stubs(call.user(), stored, changing)).await.map_err(failure)
+        }
+        None => Ok(changing.await?),
+    }
+}
+
+/// A file would take the tag of the stub.
+pub(super) fn refuse_files(call: &Call<'_>, stored: &RepositoryName) -> Result<(), Failure> {
+    let place = Place::in_part(stored.as_str()).filter(|place| place.form == Form::Packages);
+    match resources(call).zip(place) {
+        Some((resources, place)) if resources.has_settings_in_record(place.repository.as_str()) => {
+            Err(Failure::ReadOnly(format!(
+                "{stored} has no files: change the settings of {} instead",
+                place.repository
+            )))
+        }
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// What the record has, if that is what this stub stands for.

@@ -77,9 +77,8 @@ pub(in crate::http) async fn undo(
     let state = Shared::from(state);
     let call = call_of(&state, parts)?;
     deletes::names(&call, repository, &tags_of(&references)).await?;
-    let undone = call.registry().undo(repository.clone(), references, manifests::author(&call)).await?;
-    records::reconcile(&call, repository).await?;
-    Ok(undone.not_restored)
+    let undoing = call.registry().undo(repository.clone(), references, manifests::author(&call));
+    Ok(records::with_stubs(&call, repository, undoing).await?.not_restored)
 }
 
 /// Returns where the named ones still are.

@@ -83,7 +83,7 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
     }
     let damaged = resources.map(|it| it.in_force().damaged_settings()).unwrap_or_default();
     if !damaged.is_empty() {
-        let advice = "Replace all its settings with `gossamer apply`, or those of a mirror with `gossamer repo set --force`.";
+        let advice = "Replace them. Until then, `gossamer export` fails.";
         // Warning `settings-unreadable`: The settings or the clean-up of a format's repository cannot be read. Until they
         // are replaced, it serves nothing of an upstream, or deletes nothing.
         warnings.push(finding_of(&here, "settings-unreadable", &damaged, advice));

@@ -21,6 +21,7 @@ use crate::deployers::Deployment;
 use crate::http::v2::body::RequestBody;
 use crate::http::v2::error::Failure;
 use crate::http::v2::guards::{copies, deletes, pushes, snapshots};
+use crate::http::v2::records;
 use crate::http::v2::{Call, manifests};
 
 /// One change of a commit.
@@ -61,6 +62,7 @@ pub(super) async fn carry_out(
         // No request of a user changes a snapshot, whoever has the right.
         snapshots::require_mutable(call, &repository).await?;
     }
+    records::refuse_files(call, &repository)?;
     let mut writes = Vec::with_capacity(tags.len());
     let mut bytes = 0;
     let mut layers = 0;

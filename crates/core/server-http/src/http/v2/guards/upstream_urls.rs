@@ -5,6 +5,7 @@ use gossamer_policy::parts::Part;
 use gossamer_server_access::access::{Missing, Principal, Purpose};
 use gossamer_server_base::origins::shortened;
 use gossamer_server_gateway::settings;
+use gossamer_settings::Setting;
 
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
@@ -45,14 +46,17 @@ pub(super) async fn require_manifest(
     if has_url { require_configure(call, stored).await } else { Ok(()) }
 }
 
-/// For the document of a record's section.
+/// For the document of a record's section. One that cannot be read may have anything.
 pub(in crate::http::v2) async fn require_document(
     call: &Call<'_>,
     stored: &RepositoryName,
-    document: &[u8],
+    setting: &Setting,
 ) -> Result<(), Failure> {
-    let text = String::from_utf8_lossy(document);
-    if shortened(&text) == text { Ok(()) } else { require_configure(call, stored).await }
+    let text = serde_json::json!(setting).to_string();
+    if matches!(setting, Setting::Unreadable(_)) || shortened(&text) != text {
+        return require_configure(call, stored).await;
+    }
+    Ok(())
 }
 
 /// An upstream's indexes link to its files.
