@@ -8,7 +8,7 @@ use std::process::Command;
 use flate2::read::GzDecoder;
 use gossamer_oci::Manifest;
 use gossamer_settings::calls::DOCUMENT_HEADER;
-use gossamer_settings::{Blobs, Form, MirrorKind, Place};
+use gossamer_settings::{Blobs, Encoded, Form, MirrorKind, Place};
 use gossamer_tests::process::Process;
 use gossamer_tests::{oci, tool, wait};
 use serde_json::Value;
@@ -206,7 +206,11 @@ impl Recording {
         };
         let request = client.get(self.url(&format!("/v2/{path}"))).header(DOCUMENT_HEADER, "1");
         let document = request.send().await.unwrap().bytes().await.unwrap();
-        let setting = place.read(&Manifest::parse(&document, None).unwrap(), &document, &Blobs::new());
+        let setting = place.read(
+            &Manifest::parse(&document, Encoded::MEDIA_TYPE.parse().ok().as_ref()).unwrap(),
+            &document,
+            &Blobs::new(),
+        );
         assert!(place.form.shown(&setting).is_ok(), "{path}: {setting:?}");
         true
     }

@@ -106,7 +106,13 @@ async fn the_registry_has_only_a_stub_of_settings_which_come_back_with_it() {
         assert!(seen.contains("up.example") && !seen.contains("secret-token"), "{seen}");
     }
 
-    let pushed = admin.request(Method::PUT, &path("copy")).body(stub).send().await.unwrap();
+    let pushed = admin
+        .request(Method::PUT, &path("copy"))
+        .header("content-type", gossamer_settings::Encoded::MEDIA_TYPE)
+        .body(stub)
+        .send()
+        .await
+        .unwrap();
     assert_eq!(pushed.status(), 400, "a copy of the stub would have no settings");
 
     admin.run("backup backups --config core.toml");

@@ -189,10 +189,9 @@ impl Recorder for Activity {
 }
 
 fn payload(event: &Event) -> Option<StoredManifest> {
-    let image = media_type::IMAGE_MANIFEST.parse().ok()?;
-    let parsed =
-        Manifest::parse(&event.payload, None).or_else(|_| Manifest::parse(&event.payload, Some(&image)));
-    Some(StoredManifest { digest: event.digest, content: event.payload.clone(), manifest: parsed.ok()? })
+    let parse = |form: &str| Manifest::parse(&event.payload, Some(&form.parse().ok()?)).ok();
+    let manifest = parse(media_type::IMAGE_INDEX).or_else(|| parse(media_type::IMAGE_MANIFEST))?;
+    Some(StoredManifest { digest: event.digest, content: event.payload.clone(), manifest })
 }
 
 fn action(event: &Event, summary: &Summary, is_settings: bool) -> Option<&'static str> {

@@ -293,13 +293,14 @@ fn tagged((tag, manifest): (&str, &Bytes)) -> Option<Tagged> {
     Some(Tagged {
         tag: tag.parse::<Tag>().ok()?,
         digest: Digest::sha256(manifest),
-        media_type: image_manifest()?,
+        media_type: parsed(manifest).map(|parsed| parsed.media_type().clone()).or_else(image_manifest)?,
         manifest: manifest.clone(),
     })
 }
 
 fn parsed(manifest: &Bytes) -> Option<Manifest> {
-    Manifest::parse(manifest, image_manifest().as_ref()).ok()
+    let index = || Manifest::parse(manifest, media_type::IMAGE_INDEX.parse().ok().as_ref());
+    Manifest::parse(manifest, image_manifest().as_ref()).or_else(|_| index()).ok()
 }
 
 fn image_manifest() -> Option<MediaType> {

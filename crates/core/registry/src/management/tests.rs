@@ -1,6 +1,6 @@
 //! Resources, their history and the quotas of teams, in either database.
 
-use gossamer_settings::{Place, Setting};
+use gossamer_settings::{Encoded, Place, Setting};
 
 use super::*;
 use crate::records::PutStub;
@@ -157,7 +157,7 @@ async fn records_and_their_stubs_are_stored_together_or_not_at_all() {
             repository: place.part.clone(),
             reference: place.tag.clone().into(),
             tags: Vec::new(),
-            content_type: None,
+            content_type: Encoded::MEDIA_TYPE.parse().ok(),
             condition,
             kept: Vec::new(),
             content: place.stub(&Setting::lost("any")).content.into(),

@@ -5,7 +5,7 @@ use gossamer_oci::{Digest, Manifest};
 use gossamer_server_access::access::{Missing, Principal, deferred};
 use gossamer_server_api::api;
 use gossamer_settings::calls::{Checked, Committed, Step};
-use gossamer_settings::{Form, Place, Setting};
+use gossamer_settings::{Encoded, Form, Place, Setting};
 use serde_json::{Value, json};
 
 use super::draft::{Caller, Draft};
@@ -136,7 +136,9 @@ impl Resources {
     /// The same rights that a push of the section's document needs for what the plugin will do later.
     async fn require_later_rights(&self, principal: &Principal, change: &SectionChange) -> Result<(), Error> {
         let SectionChange { place, setting, .. } = change;
-        let document = Manifest::parse(&place.document(setting).content, None).map_err(Error::invalid)?;
+        let document =
+            Manifest::parse(&place.document(setting).content, Encoded::MEDIA_TYPE.parse().ok().as_ref())
+                .map_err(Error::invalid)?;
         let required = deferred::required(&place.part, std::slice::from_ref(&place.tag), &document);
         for (affected, actions) in required.map_err(Error::invalid)? {
             let mut lacking = Vec::new();

@@ -7,7 +7,7 @@ use gossamer_events::Origin;
 use gossamer_oci::{Digest, Tag};
 use gossamer_registry::records::{PutStub, Records};
 use gossamer_registry::{Author, Condition, Past, PutManifest, Replaced};
-use gossamer_settings::{Form, MEMBERS_MAX, Place, Section, Sections, Setting};
+use gossamer_settings::{Encoded, Form, MEMBERS_MAX, Place, Section, Sections, Setting};
 use serde_json::json;
 
 use super::Error;
@@ -70,7 +70,7 @@ impl Draft<'_> {
             repository: place.part.clone(),
             reference: place.tag.clone().into(),
             tags: Vec::new(),
-            content_type: None,
+            content_type: Encoded::MEDIA_TYPE.parse().ok(),
             condition,
             kept,
             content: stub.content.into(),

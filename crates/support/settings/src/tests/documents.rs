@@ -22,8 +22,14 @@ fn place(repository: &str) -> Place {
     Place::of_content(&format!("artifacts/{repository}")).unwrap()
 }
 
+fn parse(content: &[u8]) -> Manifest {
+    let form =
+        serde_json::from_slice::<Value>(content).unwrap()["mediaType"].as_str().unwrap().parse().unwrap();
+    Manifest::parse(content, Some(&form)).unwrap()
+}
+
 fn read(place: &Place, content: &[u8], blobs: &Blobs) -> Setting {
-    place.read(&Manifest::parse(content, None).unwrap(), content, blobs)
+    place.read(&parse(content), content, blobs)
 }
 
 /// A manifest as the releases up to 0.4.0 have stored it.
@@ -69,7 +75,7 @@ fn every_setting_comes_back_from_its_document_and_its_stub_reveals_none() {
             assert_eq!(read(&place, &place.document(&setting).content, &Blobs::new()), setting);
             assert_eq!(Place::at(place.part.as_str(), place.tag.as_str()).as_ref(), Some(&place));
             let stub = place.stub(&setting).content;
-            assert!(is_stub(&Manifest::parse(&stub, None).unwrap()));
+            assert!(is_stub(&parse(&stub)));
             assert!(!String::from_utf8(stub).unwrap().contains("secret"));
         }
     }
@@ -113,7 +119,7 @@ fn the_layers_of_a_released_pypi_are_joined_and_keep_the_key_of_its_cache() {
     let expected = Settings { upstream: Some(URL.to_owned()), offline: true, ..pypi::defaults() };
     assert_eq!(setting.packages(), Ok(&expected));
     let key = Digest::sha256(document.as_bytes());
-    let stub = Manifest::parse(&place.stub(&setting).content, None).unwrap();
+    let stub = parse(&place.stub(&setting).content);
     assert_eq!(stub.annotations().get(pypi::UPSTREAM_TYPE), Some(&key.to_string()));
     blobs.remove(&key);
     assert!(read(&place, &content, &blobs).packages().is_err());

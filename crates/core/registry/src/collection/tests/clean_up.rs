@@ -79,7 +79,7 @@ async fn an_undo_brings_back_a_file_with_its_signature_and_removes_what_kept_its
     }
     assert!(is_signed().await && restored().await);
     pass().await;
-    fixture.image("artifacts/npm/a/gossamer.retention", "retention", b"rule").await;
+    fixture.registry.after_saving_rule(&name("artifacts/npm/a/gossamer.retention")).await;
     assert!(!restored().await);
 }
 

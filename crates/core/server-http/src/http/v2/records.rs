@@ -8,7 +8,7 @@ use gossamer_registry::{Past, PutManifest, Stored, StoredManifest};
 use gossamer_server_resources::resources::{self, Push, Resources};
 use gossamer_settings::calls::DOCUMENT_HEADER;
 use gossamer_settings::stub::is_stub;
-use gossamer_settings::{Form, Place, Setting};
+use gossamer_settings::{Encoded, Form, Place, Setting};
 use http::Method;
 
 use super::error::Failure;
@@ -72,7 +72,8 @@ pub(super) async fn document(
     parts::require_members(call, &setting).await?;
     let encoded = place.document(&setting);
     upstream_urls::require_document(call, stored, &setting).await?;
-    let manifest = Manifest::parse(&encoded.content, None).map_err(gossamer_registry::Error::from)?;
+    let manifest = Manifest::parse(&encoded.content, Encoded::MEDIA_TYPE.parse().ok().as_ref())
+        .map_err(gossamer_registry::Error::from)?;
     let document =
         Arc::new(StoredManifest { digest: encoded.digest, content: encoded.content.into(), manifest });
     Ok(Some(downloads::serve_manifest(call, stored, &document)))
