@@ -236,6 +236,9 @@ async fn a_team_sees_what_it_stores_and_who_did_what_and_keeps_to_its_quota() {
     for (name, bytes) in [("small", 12_000), ("large", 11_000)] {
         std::fs::write(mesh.path(name), vec![b'x'; bytes]).unwrap();
     }
+    for age in ["1d", "2d"] {
+        bob.run(&format!("repo set npm/shop --minimum-age {age}"));
+    }
     bob.run("push static --repo shop small");
     bob.is_refused("push static --repo shop large", "quota");
     mesh.push("other", "v1", &Artifact::file("a", vec![b'y'; 30_000])).await;
@@ -243,19 +246,16 @@ async fn a_team_sees_what_it_stores_and_who_did_what_and_keeps_to_its_quota() {
         assert_eq!(bob.push("shop/web", "v1", note).await, 201);
     }
     bob.run("repo delete shop/web:v1 --yes");
-    for age in ["1d", "2d"] {
-        bob.run(&format!("repo set npm/shop --minimum-age {age}"));
-    }
     assert_eq!(bob.status(Method::GET, "/artifacts/static/shop/file/small").await, 200);
     let done = [
         "admin create team/shop",
         "admin change team/shop",
+        "user/bob configure artifacts/npm/shop",
+        "user/bob configure artifacts/npm/shop",
         "user/bob publish artifacts/static/shop small",
         "user/bob publish shop/web v1",
         "user/bob change shop/web v1",
         "user/bob delete shop/web v1",
-        "user/bob configure artifacts/npm/shop",
-        "user/bob configure artifacts/npm/shop",
     ];
     assert_eq!(activity(&bob, "shop"), done);
     assert!(bob.run("activity --repository npm/shop").contains("minimum_age_seconds: 86400 -> 172800"));

@@ -231,7 +231,7 @@ fn only_force_mirrors_over_content_replaces_unreadable_settings_and_moves_a_mirr
 fn damage_settings(world: &World, plugin: &str, part: &str) {
     world.sh(&format!(
         r#"url=127.0.0.1:5000/v2/artifacts/{plugin}/os/{part}/manifests/properties; login=admin:$(cat admin.token)
-        curl -fsS -u $login $url | jq '.annotations["dev.gossamer.{plugin}.properties"] = "{{"' >damaged.json
+        curl -fsS -u $login -H Gossamer-Document:1 $url | jq '.annotations["dev.gossamer.{plugin}.properties"] = "{{"' >damaged.json
         curl -sS --fail-with-body -u $login -H "Content-Type: $(jq -r .mediaType damaged.json)" -T damaged.json $url"#
     ));
 }

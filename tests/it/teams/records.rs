@@ -25,8 +25,8 @@ async fn settings_are_read_and_readers_are_changed_while_every_plugin_is_away() 
     assert_eq!(exported.matches(SECRET_URL).count(), 2, "{exported}");
     let shown = without_revision(admin.json("repo show npm/proxy"));
 
-    for plugin in ["npm", "pypi", "yum"] {
-        mesh.process(plugin).kill();
+    for instance in ["npm-1", "pypi-2", "yum-3"] {
+        mesh.process(instance).kill();
     }
     let admin = Person::admin(&mesh);
     assert_eq!(without_stamp(&admin.run("export")), exported);
@@ -97,7 +97,7 @@ async fn the_registry_has_only_a_stub_of_settings_which_come_back_with_it() {
     };
     let stub = admin.request(Method::GET, &path("proxy")).send().await.unwrap().text().await.unwrap();
     assert!(stub.contains("dev.gossamer.record") && !stub.contains("up.example"), "{stub}");
-    assert!(!admin.run("events --output json").contains("secret-token"));
+    assert!(!admin.run("events list --output json").contains("secret-token"));
 
     let observer = admin.add_user("olga");
     admin.run("rule set watching --principals user/olga --rights observe");

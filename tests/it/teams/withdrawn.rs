@@ -235,10 +235,12 @@ async fn a_reader_gets_the_path_of_an_upstream_in_no_way() {
     }
     let tag = &gossamer_tests::oci::digest(b"settings")["sha256:".len()..];
     let settings = format!("/v2/artifacts/static/shop/settings/manifests/{tag}");
-    assert_eq!(
-        [admin.status(Method::GET, &settings).await, bob.status(Method::GET, &settings).await],
-        [200, 403]
-    );
+    let stub = bob.request(Method::GET, &settings).send().await.unwrap().error_for_status().unwrap();
+    assert!(!stub.text().await.unwrap().contains("tangerine"));
+    for (person, status) in [(&admin, 200), (&bob, 403)] {
+        let document = person.request(Method::GET, &settings).header("gossamer-document", "1").send().await;
+        assert_eq!(document.unwrap().status(), status);
+    }
     bob.is_refused("repo snapshot static/shop static/bob", "configure");
 
     // No plugin says which parts of this repository are settings.

@@ -2,7 +2,7 @@
 
 use futures::TryStreamExt as _;
 use gossamer_oci::files::FACTS;
-use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName};
+use gossamer_oci::{Descriptor, Manifest, RepositoryName};
 use gossamer_policy::parts::Part;
 use gossamer_registry::{Error, Registry, StoredManifest};
 use gossamer_settings::stub::is_stub;
@@ -56,9 +56,7 @@ pub async fn in_manifest(
         return in_facts(&found.manifest);
     };
     let setting = registry.read_document(&place, &found.manifest, &found.content).await.ok()?;
-    let mut shown = place.form.shown(&setting).ok()?.into();
-    abridge_keys(&mut shown);
-    Some(shown)
+    place.for_activity(&setting)
 }
 
 /// The origin of the repository's upstream with the first part of its path. None unless it has an upstream with a path.
@@ -72,13 +70,6 @@ pub async fn upstream_start(registry: &Registry, part: &Part) -> Result<Option<S
     // The scheme, nothing, the host, and that part.
     let start: Vec<_> = url.trim_end_matches('/').split('/').take(4).collect();
     Ok((start.len() == 4).then(|| start.join("/")))
-}
-
-/// OpenPGP keys fill pages. The digest in their place still changes with them.
-pub fn abridge_keys(settings: &mut Value) {
-    if let Some(Value::String(keys)) = settings.pointer_mut("/options/gpg_key") {
-        *keys = format!("(keys {:.12})", Digest::sha256(keys.as_bytes()).hex());
-    }
 }
 
 fn in_facts(manifest: &Manifest) -> Option<Value> {

@@ -37,9 +37,6 @@ const FILTER_STEPS_MAX: usize = 20;
 /// How long a reader waits for the latest events to be recorded.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The annotation that has a clean-up as JSON.
-const RETENTION: &str = "dev.gossamer.retention";
-
 /// Larger settings are named by their digest.
 const SETTINGS_BYTES_MAX: usize = 16 << 10;
 
@@ -174,10 +171,7 @@ impl Activity {
     }
 
     async fn settings(&self, stored: &RepositoryName, found: &StoredManifest) -> Option<Value> {
-        let shown: Value = match found.manifest.annotations().get(RETENTION) {
-            Some(text) => serde_json::from_str(text).ok()?,
-            None => settings::in_manifest(&self.gateway.registry, stored, found).await?,
-        };
+        let shown = settings::in_manifest(&self.gateway.registry, stored, found).await?;
         (shown.to_string().len() <= SETTINGS_BYTES_MAX).then_some(shown)
     }
 }
@@ -212,10 +206,7 @@ fn action(event: &Event, summary: &Summary, is_settings: bool) -> Option<&'stati
 /// An event does not say what a tag had before, but the previous entry about that tag does.
 fn shown(HistoryRow { record, previous, .. }: &HistoryRow) -> Option<api::ActivityEntry> {
     let mut entry: api::ActivityEntry = serde_json::from_str(record).ok()?;
-    if entry.resource.is_some() {
-        let states = entry.before.iter_mut().chain(&mut entry.after);
-        states.filter_map(|state| state.get_mut("settings")).for_each(settings::abridge_keys);
-    } else if entry.repository.is_some() && ["change", "configure"].contains(&entry.action.as_str()) {
+    if entry.repository.is_some() && ["change", "configure"].contains(&entry.action.as_str()) {
         let previous =
             previous.as_ref().and_then(|text| serde_json::from_str::<api::ActivityEntry>(text).ok());
         entry.before = previous.and_then(|previous| previous.after);

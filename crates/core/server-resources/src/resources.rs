@@ -369,7 +369,7 @@ impl Resources {
             if is_administrator { BTreeMap::new() } else { self.rights_for(&principal, wanted).await };
         let log_head = self.log_head(wanted).await?;
         let now = OffsetDateTime::now_utc();
-        let Outcome { state: next, writes, stubs, report, ends_this_second, released } = {
+        let Outcome { state: next, writes, stubs, report, recorded, configured, ends_this_second, released } = {
             let role_in = |team: &str| self.access.role_in(&principal, team);
             let caller = Caller {
                 name: &principal.name(),
@@ -401,15 +401,17 @@ impl Resources {
         if is_dry_run {
             return Ok(Some(Committed { report, sections: Vec::new() }));
         }
-        let recorded = recorded(&report.changes, [&state, &next]);
-        let shares = next.shares();
-        let entries =
-            |author| recorded.iter().map(|it| history_entry(it, team_of(it, &shares), author, now)).collect();
-        let change = ResourceChange {
-            expected: state.version,
-            writes,
-            history: author.map(entries).unwrap_or_default(),
-        };
+        let mut history = Vec::new();
+        if let Some(author) = author {
+            let shares = next.shares();
+            history.extend(
+                recorded.iter().map(|change| history_entry(change, team_of(change, &shares), author, now)),
+            );
+            history.extend(
+                configured.iter().filter_map(|place| next.entry_of_section(place, &shares, author, now)),
+            );
+        }
+        let change = ResourceChange { expected: state.version, writes, history };
         let Some(events) = self.registry.change_records(change, &stubs).await? else { return Ok(None) };
         if let Some(author) = author {
             recorded.iter().for_each(|change| audit(change, author));
@@ -475,18 +477,6 @@ fn team_of(change: &api::ResourceChange, shares: &TeamShares) -> Option<String> 
     Kind::ALL.into_iter().find(|kind| kind.word() == change.kind)?.team(&change.name, shares)
 }
 
-/// The changes as the history and the audit log have them.
-fn recorded(changes: &[api::ResourceChange], [before, after]: [&State; 2]) -> Vec<api::ResourceChange> {
-    let mut recorded = changes.to_vec();
-    for change in recorded.iter_mut().filter(|change| change.kind == Kind::Repository.word()) {
-        if after.has_new_section(before, &change.name) {
-            "configure".clone_into(&mut change.action);
-        }
-        values::abridge(change);
-    }
-    recorded
-}
-
 fn history_entry(
     change: &api::ResourceChange,
     team: Option<String>,
@@ -503,6 +493,7 @@ fn history_entry(
     entry.action.clone_from(&change.action);
     entry.team.clone_from(&team);
     entry.resource = Some(item.clone());
+
     entry.before.clone_from(&change.before);
     entry.after.clone_from(&change.after);
     HistoryEntry { team, repository, item, record: serde_json::json!(entry).to_string() }

@@ -112,6 +112,8 @@ impl Plugin for Yum {
         let effect = match change {
             Change::Package(pushed) => self.take(repository, pushed, &event.origin).await?,
             Change::Extra(extra) => Effect::new(move |c| extras::put(c, &repository, &extra)),
+            // The properties are the same, and new metadata would have another time.
+            Change::Properties if is_migration(&event.origin) => Effect::none(),
             Change::Properties => Effect::new(move |c| repositories::filled(c, &repository)),
             Change::Gone(part, gone) => {
                 Effect::new(move |c| table::remove(c, &repository, part, &gone).map(drop))
@@ -180,6 +182,11 @@ impl Yum {
             warn!(%repository, %error, "Cannot record which instance publishes this repository");
         }
     }
+}
+
+/// A core stores properties for nobody only when it moves those of an earlier release into their record.
+fn is_migration(origin: &Origin) -> bool {
+    matches!(origin, Origin::External { principal } if principal == "core")
 }
 
 #[cfg(test)]

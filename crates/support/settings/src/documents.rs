@@ -14,6 +14,8 @@ const UNREADABLE: &str = "dev.gossamer.unreadable";
 /// Cores store a manifest with this annotation only for a user who has the rights that it lists.
 const REQUIRES: &str = "dev.gossamer.access.requires";
 
+const ACTIVITY_BYTES_MAX: usize = 16 << 10;
+
 /// The content of the layers that [`Place::layers_needed`] names. One that the registry has lost is left out.
 pub type Blobs = BTreeMap<Digest, Vec<u8>>;
 
@@ -28,16 +30,32 @@ struct Retention {
     keep: Option<KeepRule>,
 }
 
+impl Retention {
+    fn of(rule: &KeepRule) -> Self {
+        let keep_versions = rule.as_count();
+        Self { keep_versions, keep: keep_versions.is_none().then(|| rule.clone()) }
+    }
+}
+
 impl Place {
+    /// The setting as the activity has it. None if it cannot be read, or is too large for that.
+    pub fn for_activity(&self, setting: &Setting) -> Option<Value> {
+        let mut shown = match setting.keep() {
+            Ok(rule) => json!(Retention::of(rule)),
+            Err(_) => self.form.shown(setting).ok()?.into(),
+        };
+        // OpenPGP keys fill pages. The digest in their place still changes with them.
+        if let Some(Value::String(keys)) = shown.pointer_mut("/options/gpg_key") {
+            *keys = format!("(keys {:.12})", Digest::sha256(keys.as_bytes()).hex());
+        }
+        (shown.to_string().len() <= ACTIVITY_BYTES_MAX).then_some(shown)
+    }
+
     pub fn document(&self, setting: &Setting) -> Encoded {
         let (key, value) = match setting {
             Setting::Packages(settings) => (self.annotation(), json!(settings)),
             Setting::Mirror(properties) => (self.annotation(), properties.clone()),
-            Setting::Keep(rule) => {
-                let keep_versions = rule.as_count();
-                let keep = keep_versions.is_none().then(|| rule.clone());
-                (self.annotation(), json!(Retention { keep_versions, keep }))
-            }
+            Setting::Keep(rule) => (self.annotation(), json!(Retention::of(rule))),
             Setting::Unreadable(unreadable) => (UNREADABLE.to_owned(), json!(unreadable)),
         };
         let mut annotations = BTreeMap::from([(key, value.to_string())]);

@@ -8,6 +8,7 @@ use gossamer_registry::immutable::ImmutableRules;
 use gossamer_server_gateway::gateway::input;
 use gossamer_server_gateway::listeners::proxies::{Hop, PublicUrl};
 use gossamer_server_resources::resources::Resources;
+use gossamer_settings::calls::DOCUMENT_HEADER;
 use gossamer_settings::images::Layout;
 use http::Extensions;
 use tower::util::MapRequestLayer;
@@ -78,8 +79,8 @@ pub(super) fn provide(router: Router, resources: &Arc<Resources>, is_for_clients
         {
             images.provide_to(&mut request, is_for_clients);
         }
-        // The settings of a repository end with it, at whichever listener it is deleted.
-        if request.method() == http::Method::DELETE {
+        // Pushes and deletions change records at every listener. Downloads need no record.
+        if !request.method().is_safe() || request.headers().contains_key(DOCUMENT_HEADER) {
             request.extensions_mut().insert(Arc::clone(&resources));
         }
         request

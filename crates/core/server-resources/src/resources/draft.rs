@@ -10,6 +10,7 @@ use gossamer_registry::records::PutStub;
 use gossamer_server_access::access::managed::Files;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_api::{Fields, api};
+use gossamer_settings::Place;
 
 use super::ending::ENDING;
 use super::repositories::Rights;
@@ -55,6 +56,8 @@ pub(super) struct Draft<'a> {
     /// The same for their sections.
     pub(super) grown_sections: Vec<String>,
     pub(super) stubs: Vec<PutStub>,
+    /// The sections that get new settings.
+    pub(super) configured: Vec<Place>,
     /// Whether it only moves what is stored already, to which no limit applies.
     pub(super) is_unlimited: bool,
     /// The patterns whose settings the change states, also if they stay as they are.
@@ -75,6 +78,9 @@ pub(super) struct Outcome {
     pub(super) writes: Vec<ResourceWrite>,
     pub(super) stubs: Vec<PutStub>,
     pub(super) report: api::ResourceChanges,
+    /// The changes for the history and the audit log, which have those of sections apart.
+    pub(super) recorded: Vec<api::ResourceChange>,
+    pub(super) configured: Vec<Place>,
     /// Whether it ends what was issued to a user up to and including this very second.
     pub(super) ends_this_second: bool,
     /// The deleted users whose names another person can get.
@@ -124,6 +130,7 @@ impl<'a> Draft<'a> {
             grown: Vec::new(),
             grown_sections: Vec::new(),
             stubs: Vec::new(),
+            configured: Vec::new(),
             is_unlimited: false,
             stated_patterns: BTreeSet::new(),
             is_name_bound: false,
@@ -366,7 +373,9 @@ impl<'a> Draft<'a> {
             let record = self.after.mark(kind, name).map(str::to_owned);
             writes.push(ResourceWrite { kind, name: name.clone(), record });
         }
-        let changes = self.edited.iter().filter_map(|(kind, name)| self.change(*kind, name)).collect();
+        let [changes, recorded] = [View::document, View::document_without_sections].map(|document| {
+            self.edited.iter().filter_map(|(kind, name)| self.change(*kind, name, document)).collect()
+        });
         let mut users = self.edited.iter().filter_map(|(_, name)| self.after.user(name));
         let ends_this_second = users.any(|user| user.enabled_at == Some(self.now.seconds));
         let left: Vec<_> = self.released.iter().flat_map(|name| self.left_to(name)).collect();
@@ -381,16 +390,23 @@ impl<'a> Draft<'a> {
             writes,
             stubs: self.stubs,
             report,
+            recorded,
+            configured: self.configured,
             ends_this_second,
             released: self.released,
         })
     }
 
     /// None if only the record differs, and nothing that it means.
-    fn change(&self, kind: Kind, name: &str) -> Option<api::ResourceChange> {
+    fn change<'s>(
+        &'s self,
+        kind: Kind,
+        name: &str,
+        document: fn(&View<'s>, Kind, &str) -> Option<Document>,
+    ) -> Option<api::ResourceChange> {
         let views = [self.before(), self.view()];
         let [mut before, mut after] =
-            views.map(|view| view.document(kind, name).as_ref().map(Document::recorded));
+            views.map(|view| document(&view, kind, name).as_ref().map(Document::recorded));
         if let (Kind::User, Some(fields)) = (kind, after.as_mut().and_then(|after| after.as_object_mut())) {
             let [old, new] = views.map(|view| view.account(name).map(|account| account.hash.clone()));
             fields.extend((old != new).then(|| ("password".to_owned(), "(set)".into())));

@@ -5,10 +5,14 @@ use std::sync::LazyLock;
 
 use gossamer_events::Origin;
 use gossamer_oci::{Digest, Tag};
+use gossamer_registry::management::{HistoryEntry, TeamShares};
 use gossamer_registry::records::{PutStub, Records};
 use gossamer_registry::{Author, Condition, Past, PutManifest, Replaced};
+use gossamer_server_access::access::Principal;
+use gossamer_server_api::api;
 use gossamer_settings::{Encoded, Form, MEMBERS_MAX, Place, Section, Sections, Setting};
 use serde_json::json;
+use time::OffsetDateTime;
 
 use super::Error;
 use super::draft::Draft;
@@ -106,6 +110,9 @@ impl Draft<'_> {
             ));
         }
         let mut repository = state.repository(name).cloned().unwrap_or_default();
+        if section.is_some() && section.as_ref() != repository.sections.get(place.form) {
+            self.configured.push(place.clone());
+        }
         repository.sections.set(place.form, section);
         self.set(Kind::Repository, name, repository.into_record());
         Ok(())
@@ -180,13 +187,26 @@ impl State {
         self.entry(Kind::Repository, name).is_some_and(|entry| *entry.record == Record::Unreadable)
     }
 
-    /// Whether the repository has a section that it did not have `before`.
-    pub(super) fn has_new_section(&self, before: &Self, name: &str) -> bool {
-        let is_new = |form| {
-            let section = self.sections(name).get(form);
-            section.is_some() && section != before.sections(name).get(form)
-        };
-        is_new(Form::of_content(name)) || is_new(Form::CleanUp)
+    /// The history has a format's settings apart from the rest of the record, as it has those of other plugins.
+    pub(super) fn entry_of_section(
+        &self,
+        place: &Place,
+        shares: &TeamShares,
+        author: &Principal,
+        at: OffsetDateTime,
+    ) -> Option<HistoryEntry> {
+        let Section { revision, setting } = self.section(place)?;
+        let team = Kind::Repository.team(place.repository.as_str(), shares);
+        let repository = Some(place.repository.to_string());
+        let mut entry = api::ActivityEntry::default();
+        entry.time = super::seconds(at);
+        entry.user = author.name().into_owned();
+        "configure".clone_into(&mut entry.action);
+        entry.team.clone_from(&team);
+        entry.repository.clone_from(&repository);
+        entry.after = Some(place.for_activity(setting).unwrap_or_else(|| revision.to_string().into()));
+        let item = format!("{}:{}", place.part, place.tag);
+        Some(HistoryEntry { team, repository, item, record: json!(entry).to_string() })
     }
 
     /// Refuses a group that includes itself, or too many others.

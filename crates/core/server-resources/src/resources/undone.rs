@@ -1,4 +1,4 @@
-//! Finds the changes that a file would undo, in the history of resources and of the settings that plugins have stored. Pure.
+//! Finds the changes that a file would undo, in the history of resources and of formats' settings. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,7 @@
 //! Translates between a repository's resource and its format's settings, as the call `/settings` has them. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use gossamer_oci::Digest;
 use gossamer_server_api::api;
 use gossamer_settings::MirrorKind;
 use serde_json::{Value, json};
@@ -12,9 +11,6 @@ use super::{Error, migrations, upstreams};
 
 /// The key of the URL among a format's settings.
 pub(super) const UPSTREAM: &str = "upstream";
-
-/// Of one setting in the history.
-const RECORDED_BYTES_MAX: usize = 16 << 10;
 
 pub(super) type Values = BTreeMap<String, Value>;
 
@@ -70,20 +66,5 @@ impl FormatValues {
         settings.extend(wanted.settings.clone());
         settings.insert(UPSTREAM.to_owned(), json!(wanted.upstream.as_ref().map(|it| &it.url)));
         Ok(settings)
-    }
-}
-
-/// Puts its digest in the place of each large setting, in both states of a change if it is large in either.
-pub(super) fn abridge(change: &mut api::ResourceChange) {
-    let states = change.before.iter_mut().chain(&mut change.after);
-    let mut sides: Vec<_> = states.filter_map(|state| state.get_mut("settings")?.as_object_mut()).collect();
-    let large = sides
-        .iter()
-        .flat_map(|settings| settings.iter())
-        .filter(|(_, it)| it.to_string().len() > RECORDED_BYTES_MAX);
-    for key in large.map(|(key, _)| key.clone()).collect::<BTreeSet<_>>() {
-        for value in sides.iter_mut().filter_map(|settings| settings.get_mut(&key)) {
-            *value = Digest::sha256(value.to_string().as_bytes()).to_string().into();
-        }
     }
 }

@@ -199,6 +199,15 @@ impl View<'_> {
         })
     }
 
+    pub(super) fn document_without_sections(&self, kind: Kind, name: &str) -> Option<Document> {
+        let Some(repository) = self.state.entry(kind, name)?.record.as_repository() else {
+            return self.document(kind, name);
+        };
+        repository
+            .has_more_than_sections()
+            .then(|| Document::Repository(Box::new(repository.document(name, None))))
+    }
+
     pub(super) fn documents(&self, kind: Kind) -> Vec<Document> {
         self.state.of_kind(kind).filter_map(|(name, _)| self.document(kind, name)).collect()
     }
