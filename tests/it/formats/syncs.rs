@@ -214,7 +214,7 @@ fn only_force_mirrors_over_content_replaces_unreadable_settings_and_moves_a_mirr
         world.sh(&format!("{set} {options} --force; {sync}"));
 
         damage_settings(&world, plugin, part);
-        world.refuses(&format!("{set} {options}"), "cannot read the");
+        world.refuses(&format!("{set} {options}"), "its settings cannot be read");
         if plugin == "yum" {
             // The settings may have had keys, which must not go unnoticed.
             world.refuses(&format!("{set} --force"), "gpg_key");

@@ -164,6 +164,8 @@ impl Model {
             // Such a restore brings the content, and fails because it leaves the guard out.
             skip_if(overwrites && lifted.any(|(scope, ..)| scope.covers(repo)))?;
             let (then, now) = (&repositories[&repo], self.at(repo));
+            // The blocks that have ended come back with the first push, and the model cannot always tell whether there is one.
+            skip_if(!now.ended_blocks.is_empty() && (then.live.is_empty() || !now.live.is_empty()))?;
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
             skip_if(exceptions::has_package_without_files(then))?;
             // Such a restore fails for that package, and brings the rest.
@@ -191,6 +193,8 @@ impl Model {
         let now = self.now;
         for repo in repo.with_nested() {
             let then = self.backup.as_ref().unwrap().1[&repo].clone();
+            let ended = self.at(repo).ended_blocks.clone();
+            self.settings.blocks.extend(ended.into_iter().map(|item| (Scope::Repo(repo), repo.0, item)));
             let repository = self.at_mut(repo);
             for mut artifact in then.live {
                 let present = |item: &Item| repository.find(*item, artifact.is_fetched);
