@@ -111,7 +111,7 @@ has_settings(repository) if {
 	settings := data["dev.gossamer.parts"].settings
 	part := sprintf("%s/%s", [repository, settings.part])
 	count(part) <= data.name_bytes_max
-	oci.blob_digest(sprintf("%s:%s", [part, settings.tag]), "mediatype", "application/octet-stream") != ""
+	oci.manifest(sprintf("%s:%s", [part, settings.tag])) != null
 }
 
 file := forward(file_url[0][1]) if {

@@ -69,13 +69,13 @@ impl Trial<'_> {
 
     /// Stores what is there again with a note, as a client that goes round the plugin would.
     async fn push_changed(&mut self, lowest: usize, admin: &Person<'_>, path: &str) {
-        let mut manifest: Value =
-            admin.request(Method::GET, path).send().await.unwrap().json().await.unwrap();
+        let document = admin.request(Method::GET, path).header("gossamer-document", "1");
+        let mut manifest: Value = document.send().await.unwrap().json().await.unwrap();
         manifest["annotations"]["by"] = json!(ROLES[self.rank]);
         let request = self
             .person
             .request(Method::PUT, path)
-            .header("content-type", "application/vnd.oci.image.manifest.v1+json");
+            .header("content-type", manifest["mediaType"].as_str().unwrap());
         self.expect(lowest, request.body(manifest.to_string())).await;
     }
 }
