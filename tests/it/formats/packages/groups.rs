@@ -74,7 +74,7 @@ fn who_may_not_read_a_member_learns_only_that_a_name_is_hidden() {
             ("/artifacts/npm/all/free/-/free-1.0.0.tgz", 200),
             ("/artifacts/npm/all/-/v1/search?text=ours", 200),
             ("/artifacts/npm/api/v1/repository/settings?repository=artifacts/npm/all", 200),
-            (&settings, refusal),
+            (&settings, 200),
         ] {
             // Through the group, a token for it pulls what its owner may.
             if caller.contains("part") && path.starts_with("/artifacts/npm/all/") {
@@ -86,6 +86,11 @@ fn who_may_not_read_a_member_learns_only_that_a_name_is_hidden() {
             assert!(said.starts_with(&format!("HTTP/1.1 {status}")), "{caller} {path}: {said}");
             assert!(!said.contains("shop") && !said.contains("3.0.0"), "{caller} {path}: {said}");
         }
+        let document = answer(&world, &format!("{caller} -H Gossamer-Document:1"), &settings);
+        assert!(
+            document.starts_with(&format!("HTTP/1.1 {refusal}")) && !document.contains("shop"),
+            "{caller}: {document}"
+        );
     }
     assert!(!world.read("mirror.log").contains("ours"));
 

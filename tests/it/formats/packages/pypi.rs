@@ -80,8 +80,10 @@ fn a_young_file_is_withheld_from_pip_even_if_it_was_fetched_before() {
     };
     assert_eq!([OLD, NEW].map(on_v2), ["200", "403"]);
     assert!(!page(&world, "acme-core").contains("9.0"), "it was first seen just now");
-    let stored = world.sh(&layers("simple.index"));
-    assert!(!stored.contains("pypi.upstream.v1+json"), "the first release would serve everything: {stored}");
+    let stub = world.get("/v2/artifacts/pypi/team/simple.index/manifests/upstream");
+    let is_restricted =
+        stub.contains("pypi.upstream.restricted.v1+json") && !stub.contains("pypi.upstream.v1+json");
+    assert!(is_restricted, "the policy would serve everything: {stub}");
 
     world.sh("gossamer repo set pypi/team --no-upstream; gossamer repo set pypi/team --upstream https://mirror.example.org/
         touch www/down");
