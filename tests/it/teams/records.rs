@@ -150,3 +150,31 @@ async fn a_core_that_starts_finishes_what_a_deletion_has_left() {
     let resource: Value = resource.send().await.unwrap().json().await.unwrap();
     assert_eq!(resource["revision"], "0", "{resource}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_that_cannot_be_read_are_kept_and_named_until_a_file_replaces_them() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    let reader = admin.add_user("rita");
+    admin.run(&format!("repo set npm/proxy --upstream {SECRET_URL} --offline --readers user/rita"));
+    std::fs::write(mesh.path("registry.toml"), without_stamp(&admin.run("export"))).unwrap();
+    let path = format!("/v2/artifacts/npm/proxy/settings/manifests/{}", gossamer_settings::Form::TAGS[0]);
+    let pull = async |person: &Person<'_>| {
+        person.request(Method::GET, &path).header("gossamer-document", "1").send().await.unwrap()
+    };
+    let mut document: Value = pull(&admin).await.json().await.unwrap();
+    document["annotations"]["dev.gossamer.settings"] = json!(r#"{"later_protection":true}"#);
+    let push =
+        admin.request(Method::PUT, &path).header("content-type", gossamer_settings::Encoded::MEDIA_TYPE);
+    assert_eq!(push.body(document.to_string()).send().await.unwrap().status(), 201);
+
+    assert!(pull(&admin).await.text().await.unwrap().contains("later_protection"));
+    assert_eq!(pull(&reader).await.status(), 403);
+    assert_eq!(admin.publish("proxy", "ui").await, 500, "defaults would reserve nothing");
+    admin.is_refused("export", "npm/proxy: its settings cannot be read");
+    let findings = || String::from_utf8(admin.output("doctor --output json").stdout).unwrap();
+    assert!(findings().contains("settings-unreadable"), "{}", findings());
+
+    admin.run("apply -f registry.toml --yes");
+    assert!(admin.run("export").contains(SECRET_URL) && !findings().contains("settings-unreadable"));
+}
