@@ -1,11 +1,13 @@
 //! An LDAP directory: finds a person with the service account, and checks their password by binding as them.
 
+mod causes;
 mod config;
 mod connection;
 mod entry;
 mod filters;
 mod rejected;
 mod search;
+mod service_account;
 #[cfg(test)]
 mod tests;
 
@@ -27,6 +29,7 @@ pub use rejected::Rejected;
 
 use self::connection::{Connection, Unbound};
 use self::entry::PasswordState;
+use self::service_account::ServiceAccount;
 use crate::Watched;
 use crate::oidc::InvalidIssuer;
 
@@ -54,6 +57,7 @@ pub struct Directory {
     preferred: AtomicUsize,
     outage: Mutex<Option<(Instant, Failure)>>,
     lookups: Semaphore,
+    service_account: ServiceAccount,
 }
 
 /// Somebody who may log in. Their name and groups are in lower case, because directories ignore case.
@@ -65,6 +69,8 @@ pub struct Person {
     /// The entry's UUID in hexadecimal, which is never given to another person.
     pub id: String,
     pub groups: Vec<String>,
+    /// One sentence for each group that the person is in, and that does not count.
+    pub left_out: Vec<String>,
     password: PasswordState,
 }
 
@@ -135,6 +141,7 @@ impl Directory {
             preferred: AtomicUsize::new(0),
             outage: Mutex::default(),
             lookups: Semaphore::new(LOOKUPS_MAX),
+            service_account: ServiceAccount::new(&config.urls),
         })
     }
 
@@ -192,19 +199,23 @@ impl Directory {
         let (mut connection, person) = self.ask_servers(name, deadline).await?;
         let Some((password, rejected)) = password else { return Ok(person) };
         let now = Instant::now().into_std();
-        rejected.check(&person, password, now).map_err(|verdict| Step::Password.fails(verdict, WITHHELD))?;
-        match connection.bind_user(&person.dn, password, Instant::now() + PATIENCE).await {
-            Ok(()) => {
-                rejected.forget(&person, password);
-                Ok(person)
-            }
-            Err(Unbound { failure, may_count }) => {
-                if may_count {
-                    rejected.note(&person, password, failure.verdict, now);
-                }
-                Err(failure)
-            }
+        let account = (person.id.as_str(), &person.password);
+        rejected.check(account, password, now).map_err(|verdict| Step::Password.fails(verdict, WITHHELD))?;
+        let Err(Unbound { verdict, cause, may_count }) =
+            connection.bind(&person.dn, password, Instant::now() + PATIENCE).await
+        else {
+            rejected.forget(&person.id, password);
+            return Ok(person);
+        };
+        if may_count {
+            rejected.note(account, password, verdict, now);
         }
+        let reason = if verdict == Verdict::Unavailable {
+            format!("{}: cannot check the password: {cause}", person.server)
+        } else {
+            format!("the directory rejects the password: {cause}")
+        };
+        Err(Step::Password.fails(verdict, reason))
     }
 
     /// The first answer counts. Each server has a task of its own, because `ldap3` panics on a malformed answer.
@@ -257,7 +268,7 @@ impl Directory {
         let account = account.map_err(|reason| Step::ServiceAccount.fails(Verdict::Unavailable, reason))?;
         let mut connection = Connection::open(url, tls, deadline).await?;
         if let Some((dn, password)) = account {
-            connection.bind_service_account(dn, &password).await?;
+            self.service_account.bind(&mut connection, dn, &password).await?;
         }
         Ok(connection)
     }

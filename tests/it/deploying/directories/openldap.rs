@@ -248,7 +248,7 @@ fn groups_that_cannot_be_read_whole_refuse_the_login() {
     let _slapd = slapd(&site, "sizelimit unlimited");
     assert_eq!(session(&site, ANN).1["groups"].as_array().unwrap().len(), 1202);
 
-    reload(&site, &core, &(sample("openldap") + "group_base = 'ou=absent,dc=example,dc=org'"));
+    reload(&site, &core, &sample("openldap").replace("ou=groups", "ou=absent"));
     assert_eq!(session(&site, ANN).0, 503);
     site.refuses("gossamer doctor", "cannot search ou=absent");
 }
@@ -280,4 +280,68 @@ fn servers_take_over_and_none_is_used_without_verified_tls() {
         site.refuses("gossamer user lookup ann", "a login fails");
     }
     assert_eq!(binds(&site, "cn=gossamer,dc=example,dc=org"), served);
+}
+
+#[test]
+fn an_old_password_of_the_service_account_is_sent_once() {
+    let Some((core, _slapd, site)) = start(&[], "") else { return };
+    let service = "cn=gossamer,dc=example,dc=org";
+    assert_eq!(session(&site, ANN).0, 200);
+    site.sh(&format!("ldappasswd {AS_ROOT} -s Service-secret-2 {service}"));
+    let before = binds(&site, service);
+    site.sh(&format!(
+        "for user in $(seq 12); do curl -s -o answer-$user -u user$user:secret {API}/session & done; wait"
+    ));
+    assert_eq!(session(&site, BOB).0, 503);
+    site.refuses_with_all("gossamer doctor", &["directory-unavailable", "could lock the account"]);
+    assert_eq!(binds(&site, service), before + 1);
+    site.write("ldap.secret", "Service-secret-2");
+    assert_eq!(session(&site, BOB).0, 200);
+
+    // This time the file is changed before the directory.
+    site.write("ldap.secret", "Service-secret-3");
+    site.refuses("gossamer user lookup ann", "step `service-account`");
+    site.sh(&format!("ldappasswd {AS_ROOT} -s Service-secret-3 {service}"));
+    site.refuses("gossamer user lookup ann", "SIGHUP");
+    reload(&site, &core, &sample("openldap"));
+    site.sh("gossamer user lookup ann");
+}
+
+#[test]
+fn an_expired_password_works_once_the_policy_lets_it() {
+    let Some((_core, _slapd, site)) = start(&[], "") else { return };
+    let policy = "cn=policy,dc=example,dc=org";
+    // Only a password that is set through the server has an age.
+    site.sh(&format!("ldappasswd {AS_ROOT} -s Secret-of-ann-2 {ANN_DN}"));
+    site.sh(&change(policy, &["add: pwdMaxAge", "pwdMaxAge: 1"]));
+    site.eventually(&format!("! ldapwhoami -xH ldap://127.0.0.1 -D {ANN_DN} -w Secret-of-ann-2"));
+    assert_eq!(session(&site, "ann:Secret-of-ann-2").0, 401);
+    site.eventually("grep -a 'the password has expired' host.log");
+    site.sh(&change(policy, &["delete: pwdMaxAge"]));
+    site.eventually(&format!("curl -sS --fail -u ann:Secret-of-ann-2 {API}/session"));
+}
+
+#[test]
+fn a_name_of_several_groups_counts_only_for_those_who_are_in_all() {
+    let Some(site) = directory_site(&["slapd", "ldapwhoami"]) else { return };
+    let list = |name: &str, member: &str| {
+        format!("dn: cn={name},ou=lists,dc=example,dc=org\nobjectClass: groupOfNames\nmember: {member}\n\n")
+    };
+    let branch = "dn: ou=lists,dc=example,dc=org\nobjectClass: organizationalUnit\n\n";
+    let guest = "uid=guest,ou=people,dc=example,dc=org";
+    site.write("more.ldif", [branch, &list("DEV", guest), &list("web", ANN_DN)].concat());
+    let _slapd = slapd(&site, "");
+    let whole_tree = sample("openldap").replace("group_base", "# group_base");
+    let core = registry(&site, &whole_tree);
+    assert_user(&site, "guest:Secret-of-guest-1", "ldap/company/guest", &[]);
+    assert_user(&site, ANN, "ldap/company/ann", &["web"]);
+    let lookup = site.sh("gossamer user lookup ann | grep '^left out'");
+    assert!(
+        ["cn=Dev,ou=groups", "cn=DEV,ou=lists", "group_base"].iter().all(|it| lookup.contains(it)),
+        "{lookup}"
+    );
+
+    reload(&site, &core, &sample("openldap"));
+    assert_user(&site, "guest:Secret-of-guest-1", "ldap/company/guest", &[]);
+    assert_user(&site, ANN, "ldap/company/ann", &["dev", "web"]);
 }

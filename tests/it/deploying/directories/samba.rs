@@ -11,7 +11,7 @@ fn a_user_of_a_domain_logs_in_with_real_clients_and_loses_access_when_disabled()
     let Some(site) = directory_site(&[&CLIENTS[..], &["samba", "ldapwhoami"]].concat()) else { return };
     let _samba = site.start(HOST, "samba.log", "exec unshare --pid --fork --kill-child ./samba");
     site.eventually("ldapsearch -xH ldaps://ldap.example.org -s base");
-    let filter = "filter = '(memberOf:1.2.840.113556.1.4.1941:=cn=Dev,cn=Users,dc=example,dc=org)'";
+    let filter = "filter = '(memberOf:1.2.840.113556.1.4.1941:=cn=web,cn=Users,dc=example,dc=org)'";
     let starting_tls = sample("active-directory").replace("ldaps:", "ldap:").replace("company", "strict");
     let settings = format!("{starting_tls}{filter}\n{}recheck_seconds = 1", sample("active-directory"));
     let core = registry(&site, &settings);

@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout, timeout_at};
 use url::Url;
 
+use super::causes::{self, Cause};
 use super::entry::Entry;
 use super::{Failure, Step, Verdict};
 use crate::oidc::code_flow::reason;
@@ -29,9 +30,10 @@ const INVALID_CREDENTIALS: u32 = 49;
 /// insufficientAccessRights and unwillingToPerform.
 const USER_REFUSALS: [u32; 4] = [19, 48, 50, 53];
 
-/// Why a user's bind has failed.
+/// Why a bind has failed.
 pub(super) struct Unbound {
-    pub(super) failure: Failure,
+    pub(super) verdict: Verdict,
+    pub(super) cause: String,
     /// Whether the directory may have counted it towards locking the account.
     pub(super) may_count: bool,
 }
@@ -70,39 +72,37 @@ impl Connection {
         Ok(Self { ldap, url: url.clone(), deadline })
     }
 
-    pub(super) fn server(&self) -> String {
-        self.url.to_string()
+    pub(super) fn url(&self) -> &Url {
+        &self.url
     }
 
-    pub(super) async fn bind_service_account(&mut self, dn: &str, password: &str) -> Result<(), Failure> {
-        let bound =
-            within(self.deadline, async { self.ldap.simple_bind(dn, password).await?.success() }).await;
-        let action = format!("cannot bind as {dn}");
-        bound.map(drop).map_err(|cause| unavailable(Step::ServiceAccount, &self.url, &action, cause))
+    pub(super) fn deadline(&self) -> Instant {
+        self.deadline
     }
 
-    /// Nothing else is sent afterwards, since the connection is the user's then.
-    pub(super) async fn bind_user(
-        &mut self,
-        dn: &str,
-        password: &str,
-        deadline: Instant,
-    ) -> Result<(), Unbound> {
-        let answer = within(deadline, self.ldap.simple_bind(dn, password)).await;
-        let failed = |cause| unavailable(Step::Password, &self.url, "cannot check the password", cause);
-        let result = answer.map_err(|cause| Unbound { failure: failed(cause), may_count: true })?;
+    /// Whatever is sent afterwards is sent as this account.
+    pub(super) async fn bind(&mut self, dn: &str, password: &str, deadline: Instant) -> Result<(), Unbound> {
+        let binding = self.ldap.with_controls(causes::request()).simple_bind(dn, password);
+        let answer = within(deadline, binding).await;
+        let result =
+            answer.map_err(|cause| Unbound { verdict: Verdict::Unavailable, cause, may_count: true })?;
         if result.rc == 0 {
             return Ok(());
         }
-        let cause = described(&result, &[password]);
-        let may_count = result.rc == INVALID_CREDENTIALS;
-        let failure = if may_count || USER_REFUSALS.contains(&result.rc) {
-            Step::Password
-                .fails(Verdict::Refused, format_args!("the directory rejects the password: {cause}"))
-        } else {
-            failed(cause)
-        };
-        Err(Unbound { failure, may_count })
+        let is_invalid = result.rc == INVALID_CREDENTIALS;
+        if is_invalid && let Some(cause) = Cause::of(&result) {
+            return Err(Unbound {
+                verdict: Verdict::Refused,
+                cause: cause.meaning().to_owned(),
+                may_count: false,
+            });
+        }
+        let is_refusal = is_invalid || USER_REFUSALS.contains(&result.rc);
+        Err(Unbound {
+            verdict: if is_refusal { Verdict::Refused } else { Verdict::Unavailable },
+            cause: described(&result, &[password]),
+            may_count: is_invalid,
+        })
     }
 
     pub(super) async fn search(&mut self, step: Step, search: Search<'_>) -> Result<Vec<Entry>, Failure> {

@@ -39,13 +39,19 @@ pub(super) fn groups_of_groups(kind: Kind, dns: &[String]) -> String {
     groups(kind, &dns.iter().map(|dn| has_member(kind, dn)).collect::<String>())
 }
 
+/// Matches the groups that have any of these names.
+pub(super) fn groups_called(kind: Kind, names: &[&String]) -> String {
+    groups(kind, &names.iter().map(|name| equals(kind.group_attribute(), name)).collect::<String>())
+}
+
 /// Users may be able to give their own entry a `member`, which must not make it a group.
 fn groups(kind: Kind, any: &str) -> String {
     let class = match kind {
         Kind::Openldap => {
             "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup))"
         }
-        Kind::ActiveDirectory => "(objectClass=group)",
+        // Only security groups, which have the highest bit. People can often join a mailing list by themselves.
+        Kind::ActiveDirectory => "(objectClass=group)(groupType:1.2.840.113556.1.4.803:=2147483648)",
     };
     format!("(&{class}(|{any}))")
 }

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::Verdict;
 use super::entry::PasswordState;
-use super::{Person, Verdict};
 use crate::logins::result_cache::{Key, Keys};
 
 /// The entry may hide its failures from the service account. Directories usually forget them in half an hour.
@@ -16,6 +16,9 @@ const DOUBTFUL_FOR: Duration = Duration::from_secs(10 * 60);
 
 /// At about 200 bytes each.
 const PASSWORDS_MAX: usize = 32_768;
+
+/// What names an account for good, and what its entry says of its password.
+pub(super) type Account<'a> = (&'a str, &'a PasswordState);
 
 /// The passwords that directories have not accepted, as hashes with a secret of this process.
 #[derive(Debug, Default)]
@@ -59,19 +62,23 @@ impl Rejection {
 
 impl Rejected {
     /// Fails with the earlier verdict if the password must not be sent.
-    pub(super) fn check(&self, person: &Person, password: &str, now: Instant) -> Result<(), Verdict> {
+    pub(super) fn check(
+        &self,
+        (id, state): Account<'_>,
+        password: &str,
+        now: Instant,
+    ) -> Result<(), Verdict> {
         let mut all = self.lock();
-        let Some(rejection) = all.get_mut(&self.key(&person.id, password)) else { return Ok(()) };
+        let Some(rejection) = all.get_mut(&self.key(id, password)) else { return Ok(()) };
         rejection.tried = now;
-        if rejection.may_send_again(&person.password, now) { Ok(()) } else { Err(rejection.verdict) }
+        if rejection.may_send_again(state, now) { Ok(()) } else { Err(rejection.verdict) }
     }
 
     /// `verdict` is `Unavailable` if the server did not answer. It may have counted a failure all the same.
-    pub(super) fn note(&self, person: &Person, password: &str, verdict: Verdict, now: Instant) {
-        let key = self.key(&person.id, password);
+    pub(super) fn note(&self, (id, state): Account<'_>, password: &str, verdict: Verdict, now: Instant) {
+        let key = self.key(id, password);
         let mut all = self.lock();
-        let is_repeated =
-            |it: &Rejection| it.verdict == verdict && it.state.changed == person.password.changed;
+        let is_repeated = |it: &Rejection| it.verdict == verdict && it.state.changed == state.changed;
         let repeats =
             all.remove(&key).filter(is_repeated).map_or(0, |earlier| earlier.repeats.saturating_add(1));
         if all.len() >= PASSWORDS_MAX {
@@ -80,14 +87,11 @@ impl Rejected {
             let median = *times.select_nth_unstable(PASSWORDS_MAX / 2).1;
             all.retain(|_, rejection| rejection.tried > median);
         }
-        all.insert(
-            key,
-            Rejection { state: person.password.clone(), verdict, sent: now, repeats, tried: now },
-        );
+        all.insert(key, Rejection { state: state.clone(), verdict, sent: now, repeats, tried: now });
     }
 
-    pub(super) fn forget(&self, person: &Person, password: &str) {
-        self.lock().remove(&self.key(&person.id, password));
+    pub(super) fn forget(&self, id: &str, password: &str) {
+        self.lock().remove(&self.key(id, password));
     }
 
     /// Stands for a name and a password, also in the caller's own tables.

@@ -1,13 +1,13 @@
 //! The searches that find a person and their groups.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::time::SystemTime;
 
 use ldap3::Scope;
 
 use super::connection::{Connection, Search};
 use super::entry::{Entry, is_name, lower_case};
-use super::{Config, Failure, Person, Step, Verdict, filters};
+use super::{Config, Failure, Kind, Person, Step, Verdict, filters};
 
 /// The most groups that one user can have, as in a token.
 const GROUPS_MAX: usize = 2_048;
@@ -17,6 +17,14 @@ const DNS_MAX: usize = 100;
 
 /// Asks for no attribute (RFC 4511, section 4.5.1.8).
 const NO_ATTRIBUTES: &[&str] = &["1.1"];
+
+/// The groups that a user is in, at any depth.
+#[derive(Default)]
+struct Groups {
+    dns: HashSet<String>,
+    /// The DN for each name.
+    named: BTreeMap<String, String>,
+}
 
 pub(super) async fn person(
     connection: &mut Connection,
@@ -36,11 +44,19 @@ pub(super) async fn person(
     }
     let name = entry.name(config.name_attribute()).map(lower_case).filter(|name| is_name(name));
     let unusable = || Step::Entry.fails(Verdict::Refused, format_args!("no user can have the name of {dn}"));
+    let name = name.ok_or_else(unusable)?;
+    let mut groups = groups(connection, config, &entry).await?;
+    let left_out = match config.kind {
+        Kind::Openldap => leave_out_ambiguous(connection, config, &mut groups).await?,
+        // No two entries of a domain have the same `sAMAccountName`.
+        Kind::ActiveDirectory => Vec::new(),
+    };
     Ok(Person {
-        server: connection.server(),
-        name: name.ok_or_else(unusable)?,
+        server: connection.url().to_string(),
+        name,
         id: entry.id(config.kind),
-        groups: groups(connection, config, &entry).await?,
+        groups: groups.named.into_keys().collect(),
+        left_out,
         password: entry.password_state(),
         dn,
     })
@@ -51,7 +67,7 @@ pub(super) async fn check_bases(connection: &mut Connection, config: &Config) ->
         let filter = "(objectClass=*)";
         let search = Search { base, scope: Scope::Base, filter, attributes: NO_ATTRIBUTES, entries_max: 1 };
         if connection.search(Step::Search, search).await?.is_empty() {
-            let reason = format!("{}: the service account may not read {base}", connection.server());
+            let reason = format!("{}: the service account may not read {base}", connection.url());
             return Err(Step::Search.fails(Verdict::Unavailable, reason));
         }
     }
@@ -88,33 +104,71 @@ async fn user(connection: &mut Connection, config: &Config, name: &str) -> Resul
 }
 
 /// One search for each level of nesting. Active Directory's own rule for that reads every group of the domain.
-async fn groups(connection: &mut Connection, config: &Config, user: &Entry) -> Result<Vec<String>, Failure> {
+async fn groups(connection: &mut Connection, config: &Config, user: &Entry) -> Result<Groups, Failure> {
     let kind = config.kind;
-    let mut names = BTreeSet::new();
-    let mut seen = HashSet::new();
+    let mut groups = Groups::default();
     let mut pending = Vec::new();
     let mut filter = filters::groups_of_user(kind, user);
     loop {
-        let search = Search {
-            base: config.group_base(),
-            scope: Scope::Subtree,
-            filter: &filter,
-            attributes: &[kind.group_attribute()],
-            entries_max: GROUPS_MAX,
-        };
-        for group in connection.search(Step::Groups, search).await? {
-            names.extend(group.group_name(kind));
-            if seen.insert(group.dn.clone()) {
+        for group in matching_groups(connection, config, &filter).await? {
+            groups.named.extend(group.group_name(kind).map(|name| (name, group.dn.clone())));
+            if groups.dns.insert(group.dn.clone()) {
                 pending.push(group.dn);
             }
         }
-        if seen.len() > GROUPS_MAX {
+        if groups.dns.len() > GROUPS_MAX {
             let reason = format!("{} is in more than {GROUPS_MAX} groups: narrow `group_base`", user.dn);
             return Err(Step::Groups.fails(Verdict::Refused, reason));
         } else if pending.is_empty() {
-            return Ok(names.into_iter().collect());
+            return Ok(groups);
         }
         let next = pending.split_off(pending.len().saturating_sub(DNS_MAX));
         filter = filters::groups_of_groups(kind, &next);
     }
+}
+
+/// A `cn` is unique only within its branch, and nothing tells a group from a mailing list with its name. So a name counts
+/// only for those who are in every entry that has it. Returns a sentence for each name that does not count.
+async fn leave_out_ambiguous(
+    connection: &mut Connection,
+    config: &Config,
+    groups: &mut Groups,
+) -> Result<Vec<String>, Failure> {
+    let names: Vec<_> = groups.named.keys().collect();
+    let filters: Vec<_> =
+        names.chunks(DNS_MAX).map(|names| filters::groups_called(config.kind, names)).collect();
+    let mut sentences = Vec::new();
+    for filter in filters {
+        let namesakes = matching_groups(connection, config, &filter).await?;
+        if namesakes.len() > GROUPS_MAX {
+            let reason =
+                format!("more than {GROUPS_MAX} groups have the names of the user's: narrow `group_base`");
+            return Err(Step::Groups.fails(Verdict::Refused, reason));
+        }
+        for other in namesakes.iter().filter(|namesake| !groups.dns.contains(&namesake.dn)) {
+            let Some(name) = other.group_name(config.kind) else { continue };
+            if let Some(own) = groups.named.remove(&name) {
+                sentences.push(format!(
+                    "{own}, since {} is also called {name}: set `group_base` to a branch with only one of them",
+                    other.dn
+                ));
+            }
+        }
+    }
+    Ok(sentences)
+}
+
+async fn matching_groups(
+    connection: &mut Connection,
+    config: &Config,
+    filter: &str,
+) -> Result<Vec<Entry>, Failure> {
+    let search = Search {
+        base: config.group_base(),
+        scope: Scope::Subtree,
+        filter,
+        attributes: &[config.kind.group_attribute()],
+        entries_max: GROUPS_MAX,
+    };
+    connection.search(Step::Groups, search).await
 }

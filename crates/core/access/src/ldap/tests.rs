@@ -5,6 +5,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
+use super::causes::Cause;
 use super::entry::Entry;
 use super::*;
 
@@ -24,11 +25,6 @@ fn entry(dn: &str, values: &[(&str, &str)]) -> Entry {
         entry.values.entry(attribute.to_lowercase()).or_default().push(value.as_bytes().to_vec());
     }
     entry
-}
-
-fn person(password: PasswordState) -> Person {
-    let text = String::new;
-    Person { server: text(), dn: text(), name: text(), id: "1".to_owned(), groups: Vec::new(), password }
 }
 
 #[test]
@@ -86,7 +82,8 @@ fn no_name_changes_the_shape_of_a_filter() {
             let all = |name: &str| {
                 let user = entry(name, &[("uid", name)]);
                 let of_groups = filters::groups_of_groups(config.kind, &[name.to_owned()]);
-                [filters::user(&config, name), filters::groups_of_user(config.kind, &user), of_groups]
+                let called = filters::groups_called(config.kind, &[&name.to_owned()]);
+                [filters::user(&config, name), filters::groups_of_user(config.kind, &user), of_groups, called]
             };
             for (filter, harmless) in all(&name).iter().zip(all("ann")) {
                 assert!(ldap3::parse_filter(filter).is_ok(), "{filter}");
@@ -144,11 +141,10 @@ fn a_repeated_old_password_is_never_the_second_failure_in_a_row() {
                 _ => {}
             }
             let modified = Some(version.to_string());
-            let ann =
-                person(PasswordState { modified, has_failures: failures > 0, ..PasswordState::default() });
-            assert!(rejected.check(&ann, "right", now).is_ok());
-            if rejected.check(&ann, "old", now).is_ok() {
-                rejected.note(&ann, "old", Verdict::Refused, now);
+            let ann = PasswordState { modified, has_failures: failures > 0, ..PasswordState::default() };
+            assert!(rejected.check(("ann", &ann), "right", now).is_ok());
+            if rejected.check(("ann", &ann), "old", now).is_ok() {
+                rejected.note(("ann", &ann), "old", Verdict::Refused, now);
                 (failures, version, sent) = (failures + 1, version + 1, sent + 1);
             }
             assert!(failures <= 1 && sent > 0, "seed {seed}");
@@ -176,13 +172,9 @@ fn a_rejected_password_is_sent_again_once_it_may_be_right() {
         (&locked, &state("1", "1", true, false), 0, true),
     ] {
         let (rejected, now) = (Rejected::default(), Instant::now().into_std());
-        rejected.note(&person(before.clone()), "a", Verdict::Refused, now);
+        rejected.note(("ann", before), "a", Verdict::Refused, now);
         let later = now + Duration::from_secs(minutes * 60);
-        assert_eq!(
-            rejected.check(&person(after.clone()), "a", later).is_ok(),
-            may_send,
-            "{before:?} {after:?}"
-        );
+        assert_eq!(rejected.check(("ann", after), "a", later).is_ok(), may_send, "{before:?} {after:?}");
     }
 }
 
@@ -196,10 +188,10 @@ fn a_password_is_sent_rarely_if_failures_are_hidden_or_answers_are_lost() {
     for (state, verdict, in_an_hour) in cases {
         let (rejected, start, mut sent) = (Rejected::default(), Instant::now().into_std(), 0);
         for second in 0..3_600 {
-            let (ann, now) = (person(state(sent)), start + Duration::from_secs(second));
-            match rejected.check(&ann, "old", now) {
+            let (ann, now) = (state(sent), start + Duration::from_secs(second));
+            match rejected.check(("ann", &ann), "old", now) {
                 Ok(()) => {
-                    rejected.note(&ann, "old", verdict, now);
+                    rejected.note(("ann", &ann), "old", verdict, now);
                     sent += 1;
                 }
                 Err(told) => assert_eq!(told, verdict),
@@ -212,4 +204,28 @@ fn a_password_is_sent_rarely_if_failures_are_hidden_or_answers_are_lost() {
 #[test]
 fn a_name_in_lower_case_still_finds_its_entry() {
     assert_eq!(["Jürgen", "İPEK", "ΟΔΟΣ"].map(lower_case), ["jürgen", "İpek", "οδοσ"]);
+}
+
+#[test]
+fn active_directory_says_when_it_has_counted_no_failure() {
+    let cause = |text: String| {
+        let (matched, refs, ctrls) = Default::default();
+        Cause::of(&ldap3::LdapResult { rc: 49, matched, text, refs, ctrls })
+    };
+    for (number, expected) in [
+        ("52e", None),
+        ("525", None),
+        ("5300", None),
+        ("530", Some(Cause::Hours)),
+        ("531", Some(Cause::Workstation)),
+        ("532", Some(Cause::PasswordExpired)),
+        ("773", Some(Cause::MustChange)),
+        ("775", Some(Cause::Locked)),
+    ] {
+        let text = format!(
+            "80090308: LdapErr: DSID-0C090530, comment: AcceptSecurityContext error, data {number}, v4563\0"
+        );
+        assert_eq!(cause(text), expected, "{number}");
+    }
+    assert_eq!(cause(String::new()), None);
 }

@@ -203,6 +203,8 @@ answers! {
         entry: Option<String>,
         principal: Option<String>,
         groups: Vec<String>,
+        /// One sentence for each group of the entry that does not count, because another has the same name.
+        groups_left_out: Vec<String>,
         /// By team.
         roles: BTreeMap<String, String>,
         may_administer: bool,

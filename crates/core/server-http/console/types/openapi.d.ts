@@ -5436,6 +5436,11 @@ export interface components {
             failed_step: string | null;
             /** @default [] */
             groups: string[];
+            /**
+             * @description One sentence for each group of the entry that does not count, because another has the same name.
+             * @default []
+             */
+            groups_left_out: string[];
             /** @default false */
             may_administer: boolean;
             /** @default null */

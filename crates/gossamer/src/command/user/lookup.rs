@@ -44,6 +44,7 @@ fn show(found: &UserLookup) {
         ("entry", Vec::from_iter(found.entry.clone())),
         ("principal", Vec::from_iter(found.principal.clone())),
         ("groups", listed(groups)),
+        ("left out", found.groups_left_out.clone()),
         ("roles", listed(roles)),
         ("admin API", Vec::from_iter(found.may_administer.then(|| "administer".to_owned()))),
     ];

@@ -21,6 +21,8 @@ pub struct Lookup {
     pub server: Option<String>,
     pub entry: Option<String>,
     pub principal: Option<Principal>,
+    /// Why groups that the entry is in do not count.
+    pub groups_left_out: Vec<String>,
     /// The step that fails, and why.
     pub failure: Option<(&'static str, String)>,
 }
@@ -62,6 +64,7 @@ impl Access {
             entry: Some(person.dn),
             failure: why_not_admitted(&rules, &principal).or(taken),
             principal: Some(principal),
+            groups_left_out: person.left_out,
         })
     }
 

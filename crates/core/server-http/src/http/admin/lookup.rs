@@ -21,7 +21,7 @@ pub(super) async fn user(
         return Err(Problem::missing(&Missing::new(&by, Action::Administer, None)));
     }
     let found = access.look_up(&query(asked)?.name).await;
-    let Lookup { directory, server, entry, principal, failure } =
+    let Lookup { directory, server, entry, principal, groups_left_out, failure } =
         found.map_err(|error| Problem::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string()))?;
     let roles = principal.iter().flat_map(|principal| access.roles(principal));
     let may_administer = match &principal {
@@ -35,6 +35,7 @@ pub(super) async fn user(
         entry,
         principal: principal.as_ref().map(|principal| principal.name().into_owned()),
         groups: principal.as_ref().map(Principal::group_names).unwrap_or_default(),
+        groups_left_out,
         roles: roles.map(|(team, role)| (team, role.word().to_owned())).collect(),
         may_administer,
         failed_step: failed_step.map(str::to_owned),
