@@ -101,6 +101,25 @@ async fn twine_and_uv_publish_what_pip_and_uv_install() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn what_uv_builds_by_default_is_accepted() {
+    let Some(_) = program("uv") else { return };
+    let mesh = core().await.plugin("pypi").await;
+    let python = tool::find_python("python3").unwrap();
+    let run = |arguments: &[&str]| {
+        let mut command = program("uv").unwrap();
+        command.current_dir(mesh.path("")).env("UV_PYTHON", &python).arg("--no-cache");
+        tool::run(command.args(arguments))
+    };
+    run(&["init", "--lib", "--vcs", "none", "demo"]);
+    run(&["build", "--offline", "demo"]);
+    let token = std::fs::read_to_string(mesh.path("core/admin.token")).unwrap();
+    let url = format!("{}{TEAM}", mesh.base());
+    run(&["publish", "--publish-url", &url, "--username", "x", "--password", token.trim(), "demo/dist/*"]);
+    let expected = ["demo-0.1.0-py3-none-any.whl", "demo-0.1.0.tar.gz"];
+    assert_eq!(files(&mesh, "demo").await, expected.map(str::to_owned).into());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn packages_install_while_no_plugin_runs() {
     let mut mesh = core().await.plugin("pypi").await;
     publish(&mesh, &Distribution::wheel("demo", "1.0", &[])).await;

@@ -14,17 +14,22 @@ const NAME_BYTES_MAX: u64 = 64 * 1024;
 /// Twice what `xz -9` needs.
 const XZ_MEMORY_KIB_MAX: u32 = 128 << 10;
 
+/// Readers disagree about the end of such an entry.
+const TWO_SIZES: Flaw = Flaw::Structure("it states two different sizes for a file");
+
 /// A reader that returns an error, rather than the end of the file, at its limit.
 struct Bounded<R> {
     source: R,
     left: u64,
 }
 
-/// Names that are too long for a header precede it as separate entries.
+/// What does not fit into a header, such as a long name, precedes it in separate entries.
 #[derive(Default)]
-struct Names {
+struct Extensions {
     path: Option<String>,
     link: Option<String>,
+    /// uv repeats the header's.
+    size: Option<u64>,
 }
 
 /// Checks an archive and returns its PKG-INFO.
@@ -38,13 +43,16 @@ pub(super) fn metadata(file: &File, size: u64, name: &str) -> Result<Vec<u8>, Fl
     };
     let unpacked = Bounded { source, left: unpacked_max(size) };
     let mut archive = Archive::new(unpacked);
-    let (mut names, mut top, mut metadata) = (Names::default(), None, None);
+    let (mut extensions, mut top, mut metadata) = (Extensions::default(), None, None);
     for entry in archive.entries().map_err(flaw)?.raw(true) {
         let mut entry = entry.map_err(flaw)?;
-        if names.take(&mut entry)? {
+        if extensions.take(&mut entry)? {
             continue;
         }
-        let Names { path, link } = std::mem::take(&mut names);
+        let Extensions { path, link, size } = std::mem::take(&mut extensions);
+        if size.is_some_and(|size| size != entry.size()) {
+            return Err(TWO_SIZES);
+        }
         let path = path.map_or_else(|| text(&entry.path_bytes()), Ok)?;
         let path = path.strip_prefix("./").unwrap_or(&path);
         if path.is_empty() {
@@ -110,22 +118,28 @@ fn flaw(error: io::Error) -> Flaw {
     if error.kind() == io::ErrorKind::FileTooLarge { Flaw::Bomb } else { error.into() }
 }
 
-// === impl Names ===
+// === impl Extensions ===
 
-impl Names {
-    /// Whether the entry only holds the name of the next one, which is then remembered.
+impl Extensions {
+    /// Whether the entry only describes the next one. What it says is then remembered.
     fn take<R: Read>(&mut self, entry: &mut Entry<'_, R>) -> Result<bool, Flaw> {
         let kind = entry.header().entry_type();
+        let is_extension = kind.is_gnu_longname()
+            || kind.is_gnu_longlink()
+            || kind.is_pax_local_extensions()
+            || kind.is_pax_global_extensions();
+        // Some readers would take the size for that of this entry.
+        if is_extension && self.size.is_some() {
+            return Err(TWO_SIZES);
+        }
         if kind.is_gnu_longname() {
             self.path = Some(long_name(entry)?);
         } else if kind.is_gnu_longlink() {
             self.link = Some(long_name(entry)?);
         } else if kind.is_pax_local_extensions() {
             self.extend(&content(entry, NAME_BYTES_MAX)?)?;
-        } else if !kind.is_pax_global_extensions() {
-            return Ok(false);
         }
-        Ok(true)
+        Ok(is_extension)
     }
 
     fn extend(&mut self, extensions: &[u8]) -> Result<(), Flaw> {
@@ -134,8 +148,12 @@ impl Names {
             match extension.key_bytes() {
                 b"path" => self.path = Some(text(extension.value_bytes())?),
                 b"linkpath" => self.link = Some(text(extension.value_bytes())?),
-                // Readers disagree about the end of an entry that has two sizes.
-                b"size" => return Err(Flaw::Structure("it states a file's size twice")),
+                b"size" => {
+                    let size = text(extension.value_bytes())?.parse().map_err(|_| TWO_SIZES)?;
+                    if *self.size.get_or_insert(size) != size {
+                        return Err(TWO_SIZES);
+                    }
+                }
                 _ => {}
             }
         }

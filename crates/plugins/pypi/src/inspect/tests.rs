@@ -173,3 +173,20 @@ fn what_old_tools_made_and_pip_installs_is_accepted() {
         Err(Flaw::Path(_))
     ));
 }
+
+#[test]
+fn a_source_distribution_may_repeat_a_size_but_not_state_another() {
+    let stating = |sizes: &[&str]| {
+        let mut tar = Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
+        tar.append_pax_extensions(sizes.iter().map(|size| ("size", size.as_bytes()))).unwrap();
+        let mut header = Header::new_ustar();
+        header.set_size(METADATA.len() as u64);
+        tar.append_data(&mut header, "demo-1.0/PKG-INFO", METADATA.as_bytes()).unwrap();
+        inspect(SOURCE, &tar.into_inner().unwrap().finish().unwrap())
+    };
+    let own = METADATA.len().to_string();
+    assert!(stating(&[&own]).is_ok());
+    for sizes in [&["0"][..], &["512"], &["many"], &["0", &own], &[&own, "0"]] {
+        assert!(matches!(stating(sizes), Err(Flaw::Structure(_))), "{sizes:?}");
+    }
+}
