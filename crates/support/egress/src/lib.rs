@@ -32,7 +32,9 @@ pub use health::Health;
 pub use leases::OWN_SETTINGS_PATH;
 pub use netrc::Login;
 pub use own::{OwnSettings, OwnUpstream};
-pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization, is_manifest_type, read_manifest};
+pub use registry::{
+    MANIFEST_TYPES, RemoteRegistry, authorization, is_manifest_type, read_error, read_manifest,
+};
 pub use retry::{Fetch, Retries};
 pub use routes::Routes;
 pub use settings::{InvalidSettings, Settings};

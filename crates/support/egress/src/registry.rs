@@ -27,6 +27,10 @@ pub const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, ap
 
 const TOKEN_BYTES_MAX: usize = 1 << 20;
 
+/// Of an answer that reports an error, and of the message that is taken from it.
+const ERROR_BYTES_MAX: usize = 1 << 20;
+const MESSAGE_CHARS_MAX: usize = 400;
+
 const BLOBS: &str = "/blobs/";
 
 /// A registry, and one user of it.
@@ -62,6 +66,14 @@ pub async fn read_manifest(answer: Response, bytes_max: usize) -> Result<(Bytes,
     let content = read(answer, bytes_max).await?;
     let media_type = serde_json::from_slice(&content).map_or(header, |Typed { media_type }| media_type);
     Ok((content, media_type))
+}
+
+/// What a registry says in the body of an error, as one short line. None if the body is another server's, such as a proxy's.
+pub async fn read_error(answer: Response) -> Option<String> {
+    let body: serde_json::Value = serde_json::from_slice(&read(answer, ERROR_BYTES_MAX).await.ok()?).ok()?;
+    let error = body.pointer("/errors/0")?;
+    let message = error.get("message").or_else(|| error.get("code"))?.as_str()?;
+    Some(message.replace(char::is_control, " ").chars().take(MESSAGE_CHARS_MAX).collect())
 }
 
 // === impl RemoteRegistry ===
@@ -167,6 +179,17 @@ impl RemoteRegistry {
             });
             Repeatable { method, url, how, attempt, limits, limit }.fetch().await
         })
+    }
+
+    /// Asks for `/v2/`. None if the registry offers tokens and there is no login to try. Quay and Harbor give a token
+    /// to such a client only for a repository, so nothing more can be found out.
+    pub(crate) async fn log_in(&self) -> Result<Option<Response>, SendError> {
+        let (own, Credentials { login, withheld }) = self.logins().await?;
+        if own.is_none() && login.is_none() && withheld.is_none() {
+            let answer = self.client.send(self.client.request(Method::GET, &self.url("/v2/")?)?).await?;
+            return Ok(self.challenge(&answer).is_none().then_some(answer));
+        }
+        self.send(Method::GET, "/v2/", Ok).await.map(Some)
     }
 
     /// Asks for a manifest of any kind, by its tag or digest.

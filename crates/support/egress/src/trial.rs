@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use reqwest::{Method, Response};
+use reqwest::Response;
 use tokio::time::timeout;
 use url::Url;
 
@@ -63,25 +63,27 @@ impl Client {
     /// The same, with the status.
     pub async fn trial(&self, url: &Url) -> Result<Trial, SendError> {
         let client = self.latest().await?.into_owned().for_upstream(url);
-        Ok(trial(Box::pin(client.get(url))).await)
+        Ok(trial(Box::pin(async { client.get(url).await.map(Some) })).await)
     }
 }
 
 impl RemoteRegistry {
     /// Logs in once, and says what has failed.
     pub fn try_upstream(&self) -> BoxFuture<'_, Option<String>> {
-        Box::pin(async { trial(Box::pin(self.send(Method::GET, "/v2/", Ok))).await.failure })
+        Box::pin(async { trial(Box::pin(self.log_in())).await.failure })
     }
 }
 
-async fn trial(attempt: BoxFuture<'_, Result<Response, SendError>>) -> Trial {
+/// An attempt that gives no answer has found nothing wrong.
+async fn trial(attempt: BoxFuture<'_, Result<Option<Response>, SendError>>) -> Trial {
     let answered = |host: &str, status: &Status| Trial {
         failure: of_status(host, status),
         status: Some(status.code().as_u16()),
     };
     let failed = |failure| Trial { failure: Some(failure), status: None };
     match timeout(ANSWER_MAX, attempt).await {
-        Ok(Ok(answer)) => answered(answer.url().host_str().unwrap_or_default(), &Status::of(&answer)),
+        Ok(Ok(None)) => Trial::default(),
+        Ok(Ok(Some(answer))) => answered(answer.url().host_str().unwrap_or_default(), &Status::of(&answer)),
         Ok(Err(SendError::Withheld { host, status })) => answered(&host, &status),
         Ok(Err(error)) => failed(of_error(&error)),
         Err(_) => failed(format!("the upstream has not answered within {ANSWER_MAX:?}: {UNREACHABLE}")),

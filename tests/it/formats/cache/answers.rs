@@ -78,3 +78,49 @@ fn a_limit_of_the_upstream_is_passed_on_and_its_failure_is_502() {
         assert!((1..=600).contains(&answer.header("retry-after").parse::<u32>().unwrap()), "{path}");
     }
 }
+
+#[test]
+fn a_registry_that_gives_tokens_only_for_a_repository_works_without_a_login() {
+    let upstream = Upstream::start();
+    let challenge = format!("Bearer realm=\"{}\",service=\"registry\"", upstream.url("token"));
+    upstream.put_reply("v2/", Reply::status(401).header("www-authenticate", &challenge));
+    upstream.put_reply("token", Reply::status(401));
+    let core = core(&upstream);
+    let said = |more: &[&str]| {
+        let output =
+            core.command(&["repo", "set", "hub", "--upstream", &upstream.url("")]).args(more).output();
+        let output = output.unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    assert!(!said(&[]).contains("401"));
+    std::fs::write(core.path("password"), "wrong").unwrap();
+    assert!(said(&["--upstream-user", "bob", "--upstream-password-file", "password"]).contains("401"));
+}
+
+#[test]
+fn a_group_asks_its_next_member_for_a_name_that_harbor_cannot_have_and_not_for_an_image_that_it_stops() {
+    let (harbor, later) = (Upstream::start(), Upstream::start());
+    harbor.put("v2/", "{}");
+    harbor.handle(|asked, usual| {
+        let error =
+            |status| Reply::status(status).body(r#"{"errors":[{"code":"ANY","message":"the reason"}]}"#);
+        match asked.path.split('/').nth(1) {
+            Some("short") => error(400),
+            Some("tools") => error(412),
+            _ => usual,
+        }
+    });
+    let index = r#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[]}"#;
+    later.put("v2/short/manifests/1", index);
+    later.put("v2/tools/old/manifests/1", index);
+    let core = core(&harbor);
+    core.run(&["repo", "set", "later", "--upstream", &later.url("")]);
+    core.run(&["repo", "set", "all", "--include", "hub", "--include", "later"]);
+    let get = |name: &str| core.send("GET", &format!("/v2/all/{name}/manifests/1"), &[], b"");
+    assert_eq!(get("short").status, 200);
+    let stopped = get("tools/old");
+    assert!(stopped.status == 403 && String::from_utf8_lossy(&stopped.body).contains("the reason"));
+    let doctor = core.command(&["doctor"]).output().unwrap();
+    assert!(!String::from_utf8(doctor.stdout).unwrap().contains("upstream-failing"));
+}

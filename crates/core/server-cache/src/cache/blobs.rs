@@ -163,7 +163,7 @@ impl Proxied {
 
     async fn ask(&self, method: Method, digest: &Digest) -> Result<Response, Miss> {
         let path = format!("/v2/{}/blobs/{digest}", self.remote);
-        self.checked(self.upstream.fetch(method, &path, |request| request).await?, digest)
+        self.checked(self.upstream.fetch(method, &path, |request| request).await?, digest).await
     }
 }
 

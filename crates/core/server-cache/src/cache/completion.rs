@@ -172,10 +172,24 @@ impl Proxied {
     /// Those of the image, of its indexes, and of each other. Their list is fetched again if it is older than `age_max`.
     pub(super) async fn complete_attachments(&self, image: Digest, age_max: Duration) -> Result<(), Miss> {
         let oldest = OffsetDateTime::now_utc() - age_max;
-        let (mut open, mut seen) =
-            (self.cache.registry.parents(&self.local, &image, INDEXES_MAX).await?, HashSet::new());
+        let mut open = self.cache.registry.parents(&self.local, &image, INDEXES_MAX).await?;
+        // Docker gives up a pull unless it gets these and their referrers.
+        let mut attestations = Vec::new();
+        for index in &open {
+            let Some(index) = self.stored(&(*index).into()).await? else { continue };
+            attestations.extend(images::attestations(&index.manifest, image));
+        }
+        let mut result = match self.fetch_whole(attestations.clone(), ATTACHED_BYTES_MAX).await {
+            Ok(()) => {
+                open.extend(attestations);
+                Ok(())
+            }
+            // Whoever copies single platforms leaves them out.
+            Err(Miss::Unknown(_)) => Ok(()),
+            Err(miss) => Err(miss),
+        };
         open.push(image);
-        let mut result = Ok(());
+        let mut seen = HashSet::new();
         while let Some(subject) = next(&mut open, &mut seen)? {
             match self.cache.marked(&self.local, &subject, Mark::Attachments).await? {
                 None => result = result.and(self.fetch_attached(subject, &|_| false).await),

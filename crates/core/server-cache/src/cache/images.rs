@@ -14,6 +14,9 @@ use super::pulls::Mark;
 
 const CONFIG_BYTES_MAX: u64 = 4 << 20;
 
+/// In an index, it names the platform that an entry attests.
+const ATTESTED: &str = "vnd.docker.reference.digest";
+
 #[derive(Default, Deserialize)]
 struct Index {
     manifests: Vec<Child>,
@@ -52,6 +55,14 @@ pub(super) fn children(manifest: &Manifest) -> impl Iterator<Item = Digest> {
     manifests.map(|child| child.digest)
 }
 
+/// Those that BuildKit has put into an index for one of its platforms.
+pub(super) fn attestations(index: &Manifest, image: Digest) -> impl Iterator<Item = Digest> {
+    let image = image.to_string();
+    let entries =
+        index.children().iter().filter(move |entry| entry.annotations.get(ATTESTED) == Some(&image));
+    entries.map(|entry| entry.digest)
+}
+
 impl Platform {
     /// Greater for a better match. Builders add and leave out variants, and Windows has a new revision each month.
     fn likeness(&self, other: &Self) -> Option<(bool, bool)> {
@@ -64,12 +75,12 @@ impl Platform {
 /// The best matches for each platform that was pulled, and whether each has one.
 fn matching(pulled: &BTreeSet<Platform>, children: &[Child]) -> (Vec<Digest>, bool) {
     let (mut found, mut has_all) = (Vec::new(), true);
-    for wanted in pulled {
+    // BuildKit's attestations have this system. Each is fetched with the platform that it attests.
+    for wanted in pulled.iter().filter(|platform| platform.os != "unknown") {
         let likeness =
             |child: &Child| wanted.likeness(child.platform.as_ref().unwrap_or(&Platform::default()));
         match children.iter().filter_map(likeness).max() {
-            // BuildKit's attestations have this system. Nobody needs them to run the image.
-            None => has_all &= wanted.os == "unknown",
+            None => has_all = false,
             best => found
                 .extend(children.iter().filter(|child| likeness(child) == best).map(|child| child.digest)),
         }

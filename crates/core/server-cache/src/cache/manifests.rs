@@ -64,7 +64,7 @@ impl Proxied {
     pub(super) async fn can_fetch(&self, digest: &Digest) -> Result<bool, Miss> {
         let reference = Reference::from(*digest);
         let answer = self.upstream.manifest(Method::HEAD, &self.remote, &reference).await?;
-        match self.checked(answer, &reference) {
+        match self.checked(answer, &reference).await {
             Err(miss) if miss.is_final() => Ok(false),
             checked => checked.map(|_| true),
         }
@@ -158,7 +158,7 @@ impl Proxied {
             };
             match (result, known) {
                 (Ok(digest), _) => Ok((digest, if known == Some(digest) { "hit" } else { "fetched" })),
-                (Err(miss @ Miss::Unknown(_)), _) | (Err(miss), None) => Err(miss),
+                (Err(miss @ (Miss::Unknown(_) | Miss::Withheld(_))), _) | (Err(miss), None) => Err(miss),
                 (Err(_), Some(known)) => Ok((known, STALE)),
             }
         })
@@ -236,7 +236,7 @@ impl Proxied {
             Some(Miss::Unknown(_)) if self.cache.config.keep_deleted_tags => {
                 reporter.finish(result, self.cache.freshness())
             }
-            Some(Miss::Unknown(_)) | None => reporter.finish(result, validity),
+            Some(Miss::Unknown(_) | Miss::Withheld(_)) | None => reporter.finish(result, validity),
             Some(miss) => {
                 warn!(repository = %self.local, %reference, reason = %miss, "Serving a tag that may have moved");
                 reporter.finish(result, REST);
@@ -265,8 +265,9 @@ impl Proxied {
         // Registries that limit pulls do not count a `HEAD`, and most tags of signatures do not exist.
         if stored.is_some() || reference.tag().and_then(subject_of).is_some() {
             let answer = self.upstream.manifest(Method::HEAD, &self.remote, reference).await?;
-            let is_unsupported = matches!(answer.status().as_u16(), 400 | 405 | 501);
-            match self.checked(answer, reference) {
+            // It does not know `HEAD`, or only the body says what the status means.
+            let needs_get = matches!(answer.status().as_u16(), 400 | 405 | 412 | 501);
+            match self.checked(answer, reference).await {
                 Ok(answer) => {
                     reporter.extend(MOVE_MAX);
                     let digest = answer.headers().get(DOCKER_CONTENT_DIGEST);
@@ -282,7 +283,7 @@ impl Proxied {
                         return Ok(Arc::clone(stored));
                     }
                 }
-                Err(_) if is_unsupported => {}
+                Err(_) if needs_get => {}
                 Err(miss @ Miss::Unknown(_)) if stored.is_some() => {
                     return self.ensure_registry().await.and(Err(miss));
                 }
@@ -299,8 +300,8 @@ impl Proxied {
     async fn fetch(&self, reference: &Reference) -> Result<StoredManifest, Miss> {
         let invalid =
             |reason| Miss::Unavailable(format!("the upstream's manifest {reference} is invalid: {reason}"));
-        let answer =
-            self.checked(self.upstream.manifest(Method::GET, &self.remote, reference).await?, reference)?;
+        let answer = self.upstream.manifest(Method::GET, &self.remote, reference).await?;
+        let answer = self.checked(answer, reference).await?;
         let (content, media_type) =
             read_manifest(answer, self.cache.registry.limits().manifest_bytes_max).await?;
         let manifest = Manifest::parse(&content, media_type.parse().ok().as_ref());

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use gossamer_egress::{SendError, Status};
+use gossamer_egress::{SendError, Status, read_error};
 use gossamer_node::Chain;
 use gossamer_registry::Error;
 use http::{Method, StatusCode};
@@ -34,7 +34,7 @@ pub enum Miss {
     Unknown(String),
     #[error("{0}")]
     Refused(String),
-    /// The upstream has it, but it lacks the minimum age.
+    /// The upstream has it, but it lacks the minimum age, or a policy of the upstream stops it.
     #[error("{0}")]
     Withheld(String),
     /// With the seconds for which that lasts.
@@ -119,7 +119,7 @@ impl Proxied {
 
     pub(super) async fn ensure_alive(&self) -> Result<(), Miss> {
         match self.ping().await? {
-            status if status == StatusCode::NOT_FOUND || status.is_server_error() => {
+            status if matches!(status.as_u16(), 400 | 404 | 500..) => {
                 Err(Miss::Unavailable(format!("the upstream {} answers {status} even for /v2/", self.host())))
             }
             _ => Ok(()),
@@ -134,11 +134,24 @@ impl Proxied {
     }
 
     /// The answer, if it is a success.
-    pub(super) fn checked(&self, answer: Response, what: impl Display) -> Result<Response, Miss> {
-        match answer.status() {
-            StatusCode::OK => Ok(answer),
-            status => Err(self.miss(status, Status::of(&answer).retry_after(), what)),
+    pub(super) async fn checked(&self, answer: Response, what: impl Display) -> Result<Response, Miss> {
+        let status = answer.status();
+        if status == StatusCode::OK {
+            return Ok(answer);
         }
+        let miss = self.miss(status, Status::of(&answer).retry_after(), what);
+        let verdict = match status {
+            // Harbor answers so for a name that it cannot have, such as one without a project.
+            StatusCode::BAD_REQUEST => Miss::Unknown,
+            // It answers so for an image that is vulnerable or unsigned.
+            StatusCode::PRECONDITION_FAILED => Miss::Withheld,
+            _ => return Err(miss),
+        };
+        // A proxy in front of the registry has these statuses too, and knows nothing about the image.
+        Err(match read_error(answer).await {
+            Some(message) => verdict(format!("{miss}: {message}")),
+            None => miss,
+        })
     }
 
     pub(super) fn miss(&self, status: StatusCode, retry_after: Option<u32>, what: impl Display) -> Miss {

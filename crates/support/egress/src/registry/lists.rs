@@ -7,13 +7,11 @@ use reqwest::{Method, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::RemoteRegistry;
+use super::{ERROR_BYTES_MAX, RemoteRegistry};
 use crate::{SendError, Status, read};
 
 /// All pages of a list together: millions of names.
 const LIST_BYTES_MAX: usize = 256 << 20;
-
-const ERROR_BYTES_MAX: usize = 1 << 20;
 
 impl RemoteRegistry {
     /// Fails if a 404 for this repository is the page of a proxy that has lost its route. A registry answers in JSON.

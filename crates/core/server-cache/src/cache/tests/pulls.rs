@@ -1,6 +1,8 @@
 //! What a cache fetches, follows and evicts while its upstream answers.
 
+use gossamer_oci::media_type;
 use gossamer_test_stores::Reply;
+use serde_json::json;
 
 use super::{Attached, Hub, Miss, until};
 
@@ -143,4 +145,59 @@ async fn age_evicts_an_image_only_if_the_upstream_confirms_that_it_has_it() {
         app.cache.evict(time::OffsetDateTime::now_utc() + time::Duration::days(31)).await.unwrap();
         assert_eq!(app.stored(&tag).await.unwrap().is_some(), is_down);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_registrys_verdict_on_a_name_or_an_image_is_no_outage_but_the_same_status_of_a_proxy_is() {
+    let hub = Hub::start("tag_seconds = 0").await;
+    let error = |status, message: &str| {
+        Reply::status(status).body(json!({ "errors": [{ "code": "ANY", "message": message }] }).to_string())
+    };
+    hub.push("app:1", &["a"]);
+    assert_eq!(hub.pull("app:1").await, 1);
+    hub.upstream.put_reply("v2/short/manifests/1", error(400, "it has no project"));
+    for tag in ["1", "2"] {
+        hub.upstream.put_reply(&format!("v2/app/manifests/{tag}"), error(412, "it is\nvulnerable"));
+        let miss = hub.manifest(&format!("app:{tag}")).await.unwrap_err();
+        assert!(matches!(&miss, Miss::Withheld(reason) if reason.ends_with("it is vulnerable")), "{miss:?}");
+    }
+    assert!(hub.repository("app").is_at_upstream(Some(&"2".parse().unwrap())).await.unwrap());
+    assert!(matches!(hub.manifest("short:1").await, Err(Miss::Unknown(_))));
+    assert!(!hub.repository("app").has_just_failed());
+
+    for status in [400, 412] {
+        hub.upstream.put_reply(&format!("v2/app/manifests/{status}"), Reply::status(status).body("<html>"));
+        assert!(matches!(hub.manifest(&format!("app:{status}")).await, Err(Miss::Unavailable(_))));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_attestation_of_a_pulled_platform_comes_with_it_also_after_its_tag_has_moved() {
+    let hub = Hub::start("tag_seconds = 0").await;
+    let push = |version: &str| {
+        let mut entries = Vec::new();
+        for machine in ["amd64", "arm64"] {
+            let mut image = json!(hub.push("app:part", &[&format!("{machine} {version}")]));
+            image["platform"] = json!({ "os": "linux", "architecture": machine });
+            let mut attestation =
+                json!(hub.push("app:part", &[&format!("provenance of {machine} {version}")]));
+            attestation["platform"] = json!({ "os": "unknown", "architecture": "unknown" });
+            attestation["annotations"] = json!({ "vnd.docker.reference.digest": image["digest"] });
+            entries.extend([image, attestation]);
+        }
+        let index = json!({ "schemaVersion": 2, "mediaType": media_type::IMAGE_INDEX, "manifests": entries });
+        hub.push_manifest("app", &index, Some("1"));
+    };
+    let mut parts = Vec::new();
+    for version in ["first", "second"] {
+        push(version);
+        parts = hub.manifest("app:1").await.unwrap().children().to_vec();
+        hub.pull(&format!("app:{}", parts[0].digest)).await;
+        hub.until_idle().await;
+    }
+
+    hub.upstream.go_down();
+    assert_eq!(hub.pull(&format!("app:{}", parts[1].digest)).await, 1);
+    assert!(hub.repository("app").referrers(parts[1].digest).await.unwrap().is_none());
+    assert!(hub.manifest(&format!("app:{}", parts[3].digest)).await.is_err());
 }
