@@ -1,5 +1,7 @@
 //! `gossamer import`, from docker-registry and from another mesh.
 
+mod lists;
+
 use gossamer_tests::rpms::{Packager, Rpm};
 
 use super::{CORE, HOST, UNRELIABLE, World};

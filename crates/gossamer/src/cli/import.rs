@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 pub(crate) struct Import {
     /// The server to copy from: `https://nexus.example.org`. With `--into`, one repository's URL, or a directory.
     pub source: String,
-    /// Only these repositories, such as `shop/app` or `yum/tools`, and those below them. With `--into`, only these packages or directories. Default: all.
+    /// Only these repositories, such as `shop/app` or `yum/tools`, and those below them. `shop/app@DIGEST` is one image. With `--into`, only these packages or directories. Default: all.
     pub repositories: Vec<String>,
     /// What the source is. Default: an OCI registry, such as Harbor, Beskar or Gossamer.
     #[arg(long, value_name = "KIND")]

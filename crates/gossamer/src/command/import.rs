@@ -1,12 +1,15 @@
 //! `gossamer import`: copies an OCI registry, or packages. The target is its only state, so it resumes anywhere.
 
 mod beskar;
+mod catalog;
 mod copy;
 mod dates;
 mod gossamer;
 mod groups;
 mod guards;
+mod harbor;
 mod image_settings;
+mod kind;
 mod packages;
 mod report;
 mod retention;
@@ -17,15 +20,15 @@ use anyhow::Context as _;
 use gossamer_egress::{Client, Guard, RemoteRegistry, SendError, Settings, authorization};
 use gossamer_oci::Digest;
 use gossamer_plugin_mirror::Record;
+use reqwest::Method;
 use serde_json::json;
 
+use self::catalog::Asked;
 use self::copy::Copier;
-use self::gossamer::Peer;
+use self::kind::Kind;
 use self::report::Report;
 use crate::api::{Api, scheme};
 use crate::cli::{Import, Output};
-use crate::command::repo::catalog::is_nested_repository;
-use crate::exit::{Class, Failure};
 use crate::{names, print};
 
 /// How often the source is gone through. Only a pass that finds nothing new shows that all is here.
@@ -50,23 +53,25 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
         return Box::pin(packages::run(kind, &options, api, output)).await;
     }
     let (copier, mut report) = (Copier::new(source(&options)?, api, options.overwrite), Report::default());
-    let mut peer = None;
+    let asked = Asked::parse(&options.repositories)?;
+    require_answer(&copier.source).await?;
+    let kind = Kind::of(&copier.source).await.unwrap_or_else(|error| {
+        report.fail("the source", &error);
+        Kind::Other
+    });
     let mut works = Vec::new();
     for pass in 1..=PASSES_MAX {
-        works = self::works(&copier, &options, &mut report).await?;
+        let names = asked.repositories((&copier.source, &kind), &mut report).await?;
+        works = self::works(&copier, &names, options.dry_run, &mut report).await;
         if options.dry_run {
             list(&works, output)?;
             return report.end();
         }
-        if pass == 1 {
-            peer = Peer::of(&copier.source).await.unwrap_or_else(|error| {
-                report.fail("the source", &error);
-                None
-            });
-        }
-        if let Some(peer) = &peer {
-            peer.add_untagged(&mut works, &mut report).await;
-        }
+        kind.add_untagged(&mut works, &mut report).await;
+        works.extend(asked.images.iter().map(|(repository, digests)| Work {
+            repository: repository.clone(),
+            items: digests.iter().copied().map(Item::Untagged).collect(),
+        }));
         report.copy(&copier, &works, options.jobs.into()).await;
         // What is deleted before this is missed by the next pass.
         retention::losses(&copier, &works).await.iter().for_each(|(name, error)| report.fail(name, error));
@@ -86,9 +91,9 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
             None => break,
         }
     }
-    match &peer {
-        Some(_) if options.without_guards => {}
-        Some(peer) => {
+    match &kind {
+        Kind::Gossamer(_) if options.without_guards => {}
+        Kind::Gossamer(peer) => {
             let brought = guards::bring(peer, api, &works, &options.repositories, &mut report).await;
             if let Err(error) = brought {
                 report.fail("the guards", &error);
@@ -98,22 +103,36 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
                 report.fail("the settings of images", &error);
             }
         }
-        None => eprintln!(
-            "The source lists neither guards nor images without a tag, so any that it has are left out."
+        Kind::Harbor(_) => {}
+        Kind::Other => report.warnings.push(
+            "the source does not list images without a tag: name those that deployments use as REPOSITORY@DIGEST"
+                .to_owned(),
         ),
     }
     report.print(output)?;
     report.end()
 }
 
+/// A source that is away would otherwise be waited for at each of the first questions.
+async fn require_answer(source: &RemoteRegistry) -> Result<(), SendError> {
+    match source.fetch(Method::GET, "/v2/", |request| request).await {
+        Ok(_) | Err(SendError::Withheld { .. } | SendError::Answer { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
 /// What the source has now.
-async fn works(copier: &Copier<'_>, options: &Import, report: &mut Report) -> anyhow::Result<Vec<Work>> {
-    let names = repositories(&copier.source, &options.repositories, report).await?;
+async fn works(
+    copier: &Copier<'_>,
+    names: &BTreeMap<String, bool>,
+    is_dry_run: bool,
+    report: &mut Report,
+) -> Vec<Work> {
     // A snapshot takes nothing once it is marked as one, and `repo keep` is judged with all files in place.
     let (marks, names): (Vec<_>, Vec<_>) = names
         .iter()
         .partition(|(name, _)| name.ends_with("/gossamer.snapshot") || name.ends_with(retention::PART));
-    let (mut plugins, mut works) = (beskar::Plugins::new(copier, options.dry_run), Vec::new());
+    let (mut plugins, mut works) = (beskar::Plugins::new(copier, is_dry_run), Vec::new());
     for (name, is_listed) in names.into_iter().chain(marks) {
         match plugins.work(name, *is_listed, &mut report.warnings).await {
             Ok(work) => works.extend(work),
@@ -123,7 +142,7 @@ async fn works(copier: &Copier<'_>, options: &Import, report: &mut Report) -> an
             break;
         }
     }
-    Ok(works)
+    works
 }
 
 fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
@@ -149,64 +168,6 @@ fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
     let client = Client::with(Guard::open(), Settings::from_env()?.loopback_direct())?;
     let source = RemoteRegistry::new(client, url, secret.as_deref().map(authorization));
     Ok(source.rotated_in(options.credentials_file.as_deref()).patient())
-}
-
-/// The repositories that are asked for, and whether the catalog lists each. Many registries show none, and a new mirror
-/// of Beskar is not in it.
-async fn repositories(
-    source: &RemoteRegistry,
-    asked: &[String],
-    report: &mut Report,
-) -> anyhow::Result<BTreeMap<String, bool>> {
-    let listed = match source.list("/v2/_catalog", "repositories").await {
-        Err(SendError::Withheld { status, .. }) if !asked.is_empty() => Err(status.code()),
-        Err(error @ SendError::Answer { .. }) if !asked.is_empty() => {
-            report.fail("the catalog", &error.into());
-            Ok(Vec::new())
-        }
-        listed => listed?,
-    };
-    let catalog: Vec<String> = match listed {
-        Ok(catalog) => catalog,
-        Err(status) if matches!(status.as_u16(), 408 | 429 | 500 | 502..) => {
-            report.fail(
-                "the catalog",
-                &anyhow::anyhow!("the source answers {status}, so only named repositories are copied"),
-            );
-            Vec::new()
-        }
-        Err(status) if !asked.is_empty() => {
-            report.warnings.push(format!("the source answers {status} for its catalog, so nothing below the named repositories is copied"));
-            Vec::new()
-        }
-        Err(status) => {
-            let refused =
-                Failure::new(Class::Refused, format!("the source answers {status} for its catalog"));
-            return Err(refused
-                .advise("Give credentials with --credentials-file, or name the repositories.")
-                .into());
-        }
-    };
-    if asked.is_empty() {
-        return Ok(catalog.into_iter().map(|name| (name, true)).collect());
-    }
-    let below = |asked: &String| {
-        let asked = names::existing(asked.trim_matches('/'), |name| has_in_or_below(&catalog, name));
-        let asked = asked.as_str();
-        let is_nested = is_nested_repository(asked, catalog.iter().map(String::as_str));
-        let is_below = |name: &&String| {
-            name.strip_prefix(asked)
-                .is_some_and(|rest| (rest.is_empty() && !is_nested) || rest.starts_with('/'))
-        };
-        let found: Vec<_> = catalog.iter().filter(is_below).map(|name| (name.clone(), true)).collect();
-        if found.is_empty() { vec![(asked.to_owned(), false)] } else { found }
-    };
-    Ok(asked.iter().flat_map(below).collect())
-}
-
-fn has_in_or_below(catalog: &[String], name: &str) -> bool {
-    let mut rests = catalog.iter().filter_map(|listed| listed.strip_prefix(name));
-    rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 fn list(works: &[Work], output: Output) -> anyhow::Result<()> {

@@ -8,7 +8,9 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
 use futures::TryStreamExt as _;
-use gossamer_egress::{MANIFEST_TYPES, RemoteRegistry, SendError, Status, is_manifest_type, read_manifest};
+use gossamer_egress::{
+    MANIFEST_TYPES, RemoteRegistry, SendError, Status, is_manifest_type, read_error, read_manifest,
+};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest};
 use gossamer_server::api::PUSHED_HEADER;
@@ -25,7 +27,6 @@ use crate::command::transfer::{self, digest};
 
 /// How deep indexes and referrers may be nested.
 const DEPTH_MAX: u8 = 16;
-const REASON_CHARS_MAX: usize = 400;
 
 pub(super) struct Copier<'a> {
     pub(super) source: Rc<RemoteRegistry>,
@@ -71,7 +72,7 @@ pub(super) struct Refusal(pub(super) Status, pub(super) Option<String>);
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the source answers {}", self.0)?;
-        self.1.iter().try_for_each(|reason| write!(f, ": {reason:.REASON_CHARS_MAX$}"))
+        self.1.iter().try_for_each(|reason| write!(f, ": {reason}"))
     }
 }
 
@@ -418,7 +419,7 @@ fn found(copied: anyhow::Result<()>) -> anyhow::Result<bool> {
 
 /// Whether the source refuses to serve what was to be copied.
 pub(super) fn is_forbidden(error: &anyhow::Error) -> bool {
-    error.downcast_ref().is_some_and(|Refusal(status, _)| status.code() == StatusCode::FORBIDDEN)
+    error.downcast_ref().is_some_and(|Refusal(status, _)| forbids(status))
 }
 
 pub(super) async fn succeeded(answer: Response) -> anyhow::Result<Response> {
@@ -426,13 +427,12 @@ pub(super) async fn succeeded(answer: Response) -> anyhow::Result<Response> {
         return Ok(answer);
     }
     let status = Status::of(&answer);
-    let reason = if status.code() == StatusCode::FORBIDDEN { reason_of(answer).await } else { None };
-    anyhow::bail!(Refusal(status, reason))
+    // The reason tells a missing right from a policy's refusal.
+    let reason = if forbids(&status) { read_error(answer).await } else { None };
+    anyhow::bail!(Refusal(status, reason.map(|reason| crate::print::visible(&reason).to_string())))
 }
 
-/// Tells a missing right from a policy's refusal.
-async fn reason_of(answer: Response) -> Option<String> {
-    let body: serde_json::Value =
-        serde_json::from_slice(&gossamer_egress::read(answer, 64 << 10).await.ok()?).ok()?;
-    Some(crate::print::visible(body.pointer("/errors/0/message")?.as_str()?).to_string())
+/// Harbor's policies answer 412.
+fn forbids(status: &Status) -> bool {
+    matches!(status.code(), StatusCode::FORBIDDEN | StatusCode::PRECONDITION_FAILED)
 }
