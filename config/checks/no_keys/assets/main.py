@@ -63,7 +63,7 @@ def main() -> None:
     manifest = call("GET", "manifests/" + os.environ["GOSSAMER_DIGEST"]).read()
     layer = json.loads(manifest)["layers"][0]
     if layer["mediaType"] != PACKAGE or layer["annotations"]["org.opencontainers.image.title"].endswith(".metadata"):
-        print("skipped: an upstream's page, setting or metadata")
+        print("skipped: an upstream's page or metadata")
         return
     with tempfile.TemporaryFile() as package:
         shutil.copyfileobj(call("GET", "blobs/" + layer["digest"]), package)

@@ -126,12 +126,11 @@ impl Place {
             || manifest.event_media_type().is_some_and(|own| own.as_str() == self.artifact_type())
     }
 
-    /// The plugins that must hear of a change claim it.
+    /// The plugins that must hear of a change claim it. It is no type of content, whose jobs expect layers.
     pub fn artifact_type(&self) -> String {
         let plugin = self.repository.as_str().split('/').nth(1).unwrap_or_default();
         match self.form {
-            Form::Packages => format!("application/vnd.gossamer.{plugin}.settings.v1"),
-            Form::Pypi => "application/vnd.gossamer.pypi.upstream.v1.config+json".to_owned(),
+            Form::Packages | Form::Pypi => format!("application/vnd.gossamer.{plugin}.settings.v1"),
             Form::Mirror(_) => format!("application/vnd.gossamer.{plugin}.properties.v1+json"),
             Form::CleanUp => "application/vnd.gossamer.retention.v1+json".to_owned(),
         }
