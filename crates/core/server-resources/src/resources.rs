@@ -386,7 +386,7 @@ impl Resources {
             ));
         } else if writes.is_empty() && stubs.is_empty() {
             return Ok(Some(Committed { report, sections: Vec::new() }));
-        } else if is_administrator && next.stale.access {
+        } else if is_administrator && next.stale.administrators {
             self.require_lasting_administrator(&principal, &next).await?;
         }
         self.refuse_unseen_clean_ups(&state, &next).await?;

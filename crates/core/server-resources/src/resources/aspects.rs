@@ -24,6 +24,8 @@ pub(super) enum Aspect {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Stale {
     pub(super) access: bool,
+    /// Whether that may change who administers. Readers only get the right to pull.
+    pub(super) administrators: bool,
     pub(super) guards: bool,
     pub(super) layout: bool,
 }
@@ -54,12 +56,12 @@ fn is_prefix(name: &str, repository: &Repository) -> bool {
 }
 
 impl Stale {
-    pub(super) const ALL: Self = Self { access: true, guards: true, layout: true };
+    pub(super) const ALL: Self = Self { access: true, administrators: true, guards: true, layout: true };
 
     pub(super) fn note(&mut self, kind: Kind, name: &str, old: Option<&Record>, new: Option<&Record>) {
-        self.access |= [old, new].contains(&Some(&Record::Unreadable));
+        self.administrators |= [old, new].contains(&Some(&Record::Unreadable));
         match kind {
-            Kind::User | Kind::Team | Kind::Rule => self.access = true,
+            Kind::User | Kind::Team | Kind::Rule => self.administrators = true,
             Kind::Guard => self.guards = true,
             Kind::Repository => {
                 let none = Repository::default();
@@ -71,5 +73,6 @@ impl Stale {
             }
             Kind::Webhook | Kind::Plugin => {}
         }
+        self.access |= self.administrators;
     }
 }

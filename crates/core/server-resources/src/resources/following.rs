@@ -145,7 +145,7 @@ fn adopt(access: &Access, registry: &Registry, present: &State, found: Found) ->
         Found::All(rows) => State::read(rows),
     };
     state.defined = Arc::clone(&present.defined);
-    let Stale { access: has_new_access, guards, layout } = std::mem::take(&mut state.stale);
+    let Stale { access: has_new_access, guards, layout, .. } = std::mem::take(&mut state.stale);
     if has_new_access {
         access.adopt(Arc::new(state.managed()))?;
         registry.share_among(state.shares());

@@ -155,7 +155,7 @@ fn updates_lead_to_the_state_of_a_whole_reading_and_mark_all_that_differs_as_sta
         assert_eq!(after, worked_out(&whole));
         assert_eq!(state.immutable, whole.immutable);
         assert_eq!(state.count(Kind::Repository), whole.of_kind(Kind::Repository).count());
-        let Stale { access, guards, layout } = state.stale;
+        let Stale { access, guards, layout, .. } = state.stale;
         for (is_stale, (before, after)) in [access, guards, layout].into_iter().zip(before.iter().zip(&after))
         {
             assert!(is_stale || before == after, "{before} became {after}");
