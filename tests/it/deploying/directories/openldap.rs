@@ -345,3 +345,17 @@ fn a_name_of_several_groups_counts_only_for_those_who_are_in_all() {
     assert_user(&site, "guest:Secret-of-guest-1", "ldap/company/guest", &[]);
     assert_user(&site, ANN, "ldap/company/ann", &["dev", "web"]);
 }
+
+#[test]
+fn no_third_server_gets_a_rejected_password_of_the_service_account() {
+    let Some(site) = directory_site(&["slapd", "ldapwhoami"]) else { return };
+    let _slapd = slapd(&site, "");
+    let servers = "'ldaps://ldap.example.org', 'ldaps://ldap.example.org:636', 'ldap://ldap.example.org'";
+    site.write("ldap.secret", "an earlier one");
+    let _core = registry(&site, &sample("openldap").replace("\"ldaps://ldap.example.org\"", servers));
+    site.refuses("gossamer doctor", "directory-unavailable");
+    assert_eq!(session(&site, ANN).0, 503);
+    assert_eq!(binds(&site, "cn=gossamer,dc=example,dc=org"), 2);
+    site.write("ldap.secret", "Service secret 1");
+    assert_eq!(session(&site, ANN).0, 200);
+}
