@@ -181,15 +181,17 @@ impl RemoteRegistry {
         })
     }
 
-    /// Asks for `/v2/`. None if the registry offers tokens and there is no login to try. Quay and Harbor give a token
-    /// to such a client only for a repository, so nothing more can be found out.
+    /// Asks for `/v2/`. None if there is no login, and the server for tokens refuses to give one. Quay and Harbor give
+    /// such a client a token only for a repository, so nothing more can be found out.
     pub(crate) async fn log_in(&self) -> Result<Option<Response>, SendError> {
-        let (own, Credentials { login, withheld }) = self.logins().await?;
-        if own.is_none() && login.is_none() && withheld.is_none() {
-            let answer = self.client.send(self.client.request(Method::GET, &self.url("/v2/")?)?).await?;
-            return Ok(self.challenge(&answer).is_none().then_some(answer));
+        let answer = self.send(Method::GET, "/v2/", Ok).await?;
+        let (own, Credentials { login, .. }) = self.logins().await?;
+        let is_refusal = matches!(answer.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
+        let is_of_token_server = *answer.url() != self.url("/v2/")?;
+        if own.is_none() && login.is_none() && is_refusal && is_of_token_server {
+            return Ok(None);
         }
-        self.send(Method::GET, "/v2/", Ok).await.map(Some)
+        Ok(Some(answer))
     }
 
     /// Asks for a manifest of any kind, by its tag or digest.

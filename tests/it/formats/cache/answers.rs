@@ -94,6 +94,9 @@ fn a_registry_that_gives_tokens_only_for_a_repository_works_without_a_login() {
         String::from_utf8(output.stderr).unwrap()
     };
     assert!(!said(&[]).contains("401"));
+    upstream.put_reply("token", Reply::status(503));
+    assert!(said(&[]).contains("503"));
+    upstream.put_reply("token", Reply::status(401));
     std::fs::write(core.path("password"), "wrong").unwrap();
     assert!(said(&["--upstream-user", "bob", "--upstream-password-file", "password"]).contains("401"));
 }

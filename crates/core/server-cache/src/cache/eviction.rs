@@ -141,7 +141,8 @@ impl Cache {
             cached.is_left_to_rule = (!rule.keeps_all() && tags.iter().any(|tag| subject_of(tag).is_none()))
                 || rule.longest_seconds().is_some_and(|seconds| unused < seconds);
         }
-        let subject = stored.manifest.subject().map(|subject| subject.digest);
+        let attested = proxied.attested_by(&stored).await?;
+        let subject = stored.manifest.subject().map(|subject| subject.digest).or(attested);
         cached.subject = subject.or_else(|| tags.iter().find_map(subject_of)).and_then(position);
         cached.is_used_alone = cached.subject.is_some()
             && self.marked(&note.repository, &note.digest, Mark::Layers).await?.is_some();
@@ -150,7 +151,9 @@ impl Cache {
         for blob in &blobs {
             cached.blobs.extend(proxied.stored_size(blob).await?.map(|size| (*blob, size)));
         }
-        cached.is_whole = !blobs.is_empty()
+        // The cache fetches an attestation by itself, which must not make its index look pulled.
+        cached.is_whole = attested.is_none()
+            && !blobs.is_empty()
             && cached.blobs.len() == blobs.len()
             && !(tags.is_empty() && self.is_superseded(note).await?);
         Ok(cached)

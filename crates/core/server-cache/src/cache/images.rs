@@ -8,7 +8,7 @@ use gossamer_registry::{Error, StoredManifest};
 use serde::Deserialize;
 
 use super::Proxied;
-use super::attachments::READABLE_BYTES_MAX;
+use super::attachments::{INDEXES_MAX, READABLE_BYTES_MAX};
 use super::blobs::read_json;
 use super::pulls::Mark;
 
@@ -16,6 +16,7 @@ const CONFIG_BYTES_MAX: u64 = 4 << 20;
 
 /// In an index, it names the platform that an entry attests.
 const ATTESTED: &str = "vnd.docker.reference.digest";
+const STATEMENT_TYPE: &str = "application/vnd.in-toto+json";
 
 #[derive(Default, Deserialize)]
 struct Index {
@@ -112,6 +113,21 @@ impl Proxied {
             return Ok((Vec::from_iter(pulled.first().map(|_| new.digest)), true));
         }
         Ok(matching(&pulled, &index(new).manifests))
+    }
+
+    /// The platform of which this is one of the [`attestations`].
+    pub(super) async fn attested_by(&self, stored: &StoredManifest) -> Result<Option<Digest>, Error> {
+        if layers(&stored.manifest).all(|layer| layer.media_type.as_str() != STATEMENT_TYPE) {
+            return Ok(None);
+        }
+        for index in self.cache.registry.parents(&self.local, &stored.digest, INDEXES_MAX).await? {
+            let Some(index) = self.stored(&index.into()).await? else { continue };
+            let mut entries = index.manifest.children().iter().filter(|entry| entry.digest == stored.digest);
+            if let Some(platform) = entries.find_map(|entry| entry.annotations.get(ATTESTED)?.parse().ok()) {
+                return Ok(Some(platform));
+            }
+        }
+        Ok(None)
     }
 
     /// 0.1.0 did not note that. But it takes a pull to store all layers, or a last one that no policy would read.

@@ -9,7 +9,7 @@ use gossamer_oci::{Algorithm, Digest, Manifest, Reference, Tag};
 use gossamer_registry::{Condition, Error, PutManifest, StoredManifest};
 use gossamer_server_base::headers::DOCKER_CONTENT_DIGEST;
 use gossamer_server_base::warn;
-use http::Method;
+use http::{Method, StatusCode};
 use time::OffsetDateTime;
 use tokio::time::{Instant, timeout};
 
@@ -60,10 +60,14 @@ impl Proxied {
         })
     }
 
-    /// Whether the upstream still has this manifest.
+    /// Whether the upstream still serves this manifest.
     pub(super) async fn can_fetch(&self, digest: &Digest) -> Result<bool, Miss> {
         let reference = Reference::from(*digest);
         let answer = self.upstream.manifest(Method::HEAD, &self.remote, &reference).await?;
+        // A policy stops it. The answer to a `HEAD` has no body that could confirm that.
+        if answer.status() == StatusCode::PRECONDITION_FAILED {
+            return Ok(false);
+        }
         match self.checked(answer, &reference).await {
             Err(miss) if miss.is_final() => Ok(false),
             checked => checked.map(|_| true),

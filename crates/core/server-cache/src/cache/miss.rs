@@ -141,8 +141,8 @@ impl Proxied {
         }
         let miss = self.miss(status, Status::of(&answer).retry_after(), what);
         let verdict = match status {
-            // Harbor answers so for a name that it cannot have, such as one without a project.
-            StatusCode::BAD_REQUEST => Miss::Unknown,
+            // Harbor answers so for a name that it cannot have. It never means that something was deleted.
+            StatusCode::BAD_REQUEST => Miss::Refused,
             // It answers so for an image that is vulnerable or unsigned.
             StatusCode::PRECONDITION_FAILED => Miss::Withheld,
             _ => return Err(miss),

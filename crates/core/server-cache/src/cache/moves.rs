@@ -59,14 +59,17 @@ impl Proxied {
             Ok::<_, Miss>(may_move)
         };
         let moved = moving.await;
-        self.cache.health.record(&kind, moved.as_ref().err().map(Miss::to_string));
-        self.record_contact(moved.as_ref().err());
+        let failure = moved.as_ref().err().filter(|miss| !matches!(miss, Miss::Withheld(_)));
+        self.cache.health.record(&kind, failure.map(Miss::to_string));
+        self.record_contact(failure);
         match moved {
             Ok(true) => reporter.finish(Ok(new.digest), Duration::ZERO),
             Ok(false) => {
                 self.move_once_pulled(tag.clone(), Arc::clone(old), Arc::clone(new));
                 reporter.finish(Ok(new.digest), self.cache.freshness());
             }
+            // Harbor judges the platforms of an index, and not the index.
+            Err(miss @ Miss::Withheld(_)) => reporter.finish(Err(miss), REST.min(self.cache.freshness())),
             Err(miss) => {
                 warn!(repository = %self.local, %tag, reason = %miss, "Serving a tag that has moved to an image that cannot be fetched");
                 // The loss of one layer must not pass for the deletion of the tag.
@@ -75,7 +78,8 @@ impl Proxied {
         }
     }
 
-    /// False if `old` has attachments, for which a policy may have admitted it, and `new` may lack them.
+    /// False if `old` has attachments, for which a policy may have admitted it, and `new` may lack them. Also false if
+    /// an attestation of `new` is missing, without which Docker cannot pull it.
     async fn prefetch(
         &self,
         old: &StoredManifest,
@@ -86,7 +90,8 @@ impl Proxied {
         let expected = self.stored_attachments(&old.digest).await?.len();
         for image in images {
             self.cache.mark(&self.local, image, Mark::Prefetched).await;
-            if expected == 0 {
+            let is_attested = images::attestations(&new.manifest, *image).next().is_some();
+            if expected == 0 && !is_attested {
                 self.complete_later(Occasion::Image(*image));
             } else if self.complete_attachments(*image, self.cache.freshness()).await.is_err() {
                 return Ok(false);

@@ -1,10 +1,10 @@
 //! What a cache fetches, follows and evicts while its upstream answers.
 
-use gossamer_oci::media_type;
+use gossamer_oci::{Descriptor, media_type};
 use gossamer_test_stores::Reply;
 use serde_json::json;
 
-use super::{Attached, Hub, Miss, until};
+use super::{Attached, Hub, Miss, image, until};
 
 #[tokio::test(start_paused = true)]
 async fn an_image_is_fetched_once_and_its_tag_follows_the_upstream() {
@@ -162,8 +162,11 @@ async fn a_registrys_verdict_on_a_name_or_an_image_is_no_outage_but_the_same_sta
         assert!(matches!(&miss, Miss::Withheld(reason) if reason.ends_with("it is vulnerable")), "{miss:?}");
     }
     assert!(hub.repository("app").is_at_upstream(Some(&"2".parse().unwrap())).await.unwrap());
-    assert!(matches!(hub.manifest("short:1").await, Err(Miss::Unknown(_))));
+    assert!(hub.manifest("short:1").await.unwrap_err().is_final());
     assert!(!hub.repository("app").has_just_failed());
+
+    hub.upstream.put_reply("v2/app/manifests/1", error(400, "the token has expired"));
+    assert_eq!(hub.pull("app:1").await, 1, "only a 404 means that a tag is deleted");
 
     for status in [400, 412] {
         hub.upstream.put_reply(&format!("v2/app/manifests/{status}"), Reply::status(status).body("<html>"));
@@ -171,29 +174,64 @@ async fn a_registrys_verdict_on_a_name_or_an_image_is_no_outage_but_the_same_sta
     }
 }
 
+/// Moves `app:1` to an index as BuildKit writes it. Returns its entries, in which each platform precedes its attestation.
+fn push_attested(hub: &Hub, version: &str) -> Vec<Descriptor> {
+    let mut entries = Vec::new();
+    for machine in ["amd64", "arm64"] {
+        let mut platform = json!(hub.push("app:part", &[&format!("{machine} {version}")]));
+        platform["platform"] = json!({ "os": "linux", "architecture": machine });
+        let statement = format!("provenance of {machine} {version}");
+        hub.push("app:part", &[&statement]);
+        let mut attestation = image(&[&statement]);
+        attestation["layers"][0]["mediaType"] = json!("application/vnd.in-toto+json");
+        let mut attestation = json!(hub.push_manifest("app", &attestation, None));
+        attestation["platform"] = json!({ "os": "unknown", "architecture": "unknown" });
+        attestation["annotations"] = json!({ "vnd.docker.reference.digest": platform["digest"] });
+        entries.extend([platform, attestation]);
+    }
+    let index = json!({ "schemaVersion": 2, "mediaType": media_type::IMAGE_INDEX, "manifests": entries });
+    hub.push_manifest("app", &index, Some("1"));
+    serde_json::from_value(json!(entries)).unwrap()
+}
+
+/// As podman does, which asks for no attestation.
+async fn pull_first_platform(hub: &Hub) {
+    let platform = hub.manifest("app:1").await.unwrap().children()[0].digest;
+    hub.pull(&format!("app:{platform}")).await;
+    hub.until_idle().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_pull_stays_with_its_index_and_its_attestation_however_small_the_cache_is() {
+    let hub = Hub::start("tag_seconds = 0\nbytes_max = 1").await;
+    let parts = push_attested(&hub, "first");
+    pull_first_platform(&hub).await;
+    hub.caches.0[0].evict(time::OffsetDateTime::now_utc()).await.unwrap();
+
+    hub.upstream.go_down();
+    pull_first_platform(&hub).await;
+    assert_eq!(hub.pull(&format!("app:{}", parts[1].digest)).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tag_that_moves_to_a_platform_which_the_upstream_stops_gets_that_refusal() {
+    let hub = Hub::start("tag_seconds = 0").await;
+    push_attested(&hub, "first");
+    pull_first_platform(&hub).await;
+    let stopped = format!("v2/app/manifests/{}", push_attested(&hub, "second")[0].digest);
+    hub.upstream
+        .put_reply(&stopped, Reply::status(412).body(r#"{"errors":[{"message":"it is vulnerable"}]}"#));
+    assert!(matches!(hub.manifest("app:1").await, Err(Miss::Withheld(_))));
+    assert!(!hub.caches.0[0].health.has_failed("the new image of hub/app:1"));
+}
+
 #[tokio::test(start_paused = true)]
 async fn only_the_attestation_of_a_pulled_platform_comes_with_it_also_after_its_tag_has_moved() {
     let hub = Hub::start("tag_seconds = 0").await;
-    let push = |version: &str| {
-        let mut entries = Vec::new();
-        for machine in ["amd64", "arm64"] {
-            let mut image = json!(hub.push("app:part", &[&format!("{machine} {version}")]));
-            image["platform"] = json!({ "os": "linux", "architecture": machine });
-            let mut attestation =
-                json!(hub.push("app:part", &[&format!("provenance of {machine} {version}")]));
-            attestation["platform"] = json!({ "os": "unknown", "architecture": "unknown" });
-            attestation["annotations"] = json!({ "vnd.docker.reference.digest": image["digest"] });
-            entries.extend([image, attestation]);
-        }
-        let index = json!({ "schemaVersion": 2, "mediaType": media_type::IMAGE_INDEX, "manifests": entries });
-        hub.push_manifest("app", &index, Some("1"));
-    };
     let mut parts = Vec::new();
     for version in ["first", "second"] {
-        push(version);
-        parts = hub.manifest("app:1").await.unwrap().children().to_vec();
-        hub.pull(&format!("app:{}", parts[0].digest)).await;
-        hub.until_idle().await;
+        parts = push_attested(&hub, version);
+        pull_first_platform(&hub).await;
     }
 
     hub.upstream.go_down();
