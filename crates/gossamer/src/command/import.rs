@@ -44,6 +44,8 @@ enum Item {
     Tag(String),
     /// An image to which no tag leads.
     Untagged(Digest),
+    /// An image that the user has asked for by its digest.
+    Named(Digest),
     /// Of a tree that Beskar mirrors.
     Entry(Box<Record>),
 }
@@ -63,15 +65,17 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
     for pass in 1..=PASSES_MAX {
         let names = asked.repositories((&copier.source, &kind), &mut report).await?;
         works = self::works(&copier, &names, options.dry_run, &mut report).await;
+        if !options.dry_run {
+            kind.add_untagged(&mut works, &mut report).await;
+        }
+        works.extend(asked.images.iter().map(|(repository, digests)| Work {
+            repository: repository.clone(),
+            items: digests.iter().copied().map(Item::Named).collect(),
+        }));
         if options.dry_run {
             list(&works, output)?;
             return report.end();
         }
-        kind.add_untagged(&mut works, &mut report).await;
-        works.extend(asked.images.iter().map(|(repository, digests)| Work {
-            repository: repository.clone(),
-            items: digests.iter().copied().map(Item::Untagged).collect(),
-        }));
         report.copy(&copier, &works, options.jobs.into()).await;
         // What is deleted before this is missed by the next pass.
         retention::losses(&copier, &works).await.iter().for_each(|(name, error)| report.fail(name, error));

@@ -77,6 +77,15 @@ fn images_without_a_tag_come_from_harbor_and_its_caches_are_only_named() {
     harbor.put_reply("v2/_catalog", Reply::status(401));
     core.fails(&["import", &harbor.url("")], 4, "--credentials-file");
     assert_eq!(core.run(&["import", &harbor.url(""), "shop"])["present"], 1);
+    let named = format!("shop/web@{}", web[1]["digest"].as_str().unwrap());
+    core.fails(&["import", &harbor.url(""), &named], 1, "it is vulnerable");
+
+    // A robot that may only pull.
+    harbor.handle(
+        |asked, usual| if asked.path.starts_with("api/v2.0/projects/") { Reply::status(403) } else { usual },
+    );
+    let report = core.run(&["import", &harbor.url(""), "shop/web"]);
+    assert!(report["present"] == 1 && report["warnings"].to_string().contains("untagged images of shop/web"));
 }
 
 #[test]

@@ -14,8 +14,6 @@ use crate::command::repo::catalog::is_nested_repository;
 use crate::exit::{Class, Failure};
 use crate::names;
 
-const GIVE_LOGIN: &str = "Give credentials with --credentials-file, or name the repositories.";
-
 /// What follows the URL. Nothing stands for all.
 #[derive(Default)]
 pub(super) struct Asked {
@@ -61,7 +59,10 @@ impl Asked {
             Kind::Other => false,
         };
         let catalog = self.catalog(source, report).await?;
-        if !sees_all && !catalog.is_empty() {
+        if !sees_all && catalog.is_empty() && self.is_all() {
+            // Quay answers so without a login.
+            return Err(refused("the source lists no repository"));
+        } else if !sees_all && !catalog.is_empty() {
             let doubt =
                 "the source may list only what this login may read, and any other repositories are left out";
             report.warnings.push(doubt.to_owned());
@@ -78,12 +79,19 @@ impl Asked {
         // Its API shows a part to any login. The catalog is whole or refused, but lacks the repositories without a tag.
         let mut catalog = if self.is_all() { self.catalog(source, report).await? } else { Vec::new() };
         let mut caches = Vec::new();
-        for project in harbor.projects().await? {
+        let unlisted =
+            |what: &str| format!("this login may not list {what}, so repositories in there may be left out");
+        let projects = harbor.projects().await?;
+        if projects.is_none() {
+            report.warnings.push(unlisted("the projects"));
+        }
+        for project in projects.unwrap_or_default() {
             if !self.is_all() && !has_in_or_below(&self.repositories, &project.name) {
                 continue;
             } else if !project.is_cache() {
                 match harbor.repositories(&project).await {
-                    Ok(repositories) => catalog.extend(repositories),
+                    Ok(Some(repositories)) => catalog.extend(repositories),
+                    Ok(None) => report.warnings.push(unlisted(&format!("the project {}", project.name))),
                     Err(error) => report.fail(&project.name, &error.context("cannot list its repositories")),
                 }
                 continue;
@@ -116,12 +124,7 @@ impl Asked {
             }
             listed => listed?,
         };
-        let refused = |cause: String| Err(Failure::new(Class::Refused, cause).advise(GIVE_LOGIN).into());
         match listed {
-            // Quay answers so without a login.
-            Ok(catalog) if catalog.is_empty() && is_all => {
-                refused("the source lists no repository".to_owned())
-            }
             Ok(catalog) => Ok(catalog),
             Err(status) if matches!(status.as_u16(), 408 | 429 | 500 | 502..) => {
                 let cause =
@@ -129,7 +132,7 @@ impl Asked {
                 report.fail("the catalog", &cause);
                 Ok(Vec::new())
             }
-            Err(status) if is_all => refused(format!("the source answers {status} for its catalog")),
+            Err(status) if is_all => Err(refused(&format!("the source answers {status} for its catalog"))),
             Err(status) => {
                 report.warnings.push(format!(
                     "the source answers {status} for its catalog, so nothing below the named repositories is copied"
@@ -156,6 +159,11 @@ impl Asked {
         };
         self.repositories.iter().flat_map(below).collect()
     }
+}
+
+fn refused(cause: &str) -> anyhow::Error {
+    let failure = Failure::new(Class::Refused, cause.to_owned());
+    failure.advise("Give credentials with --credentials-file, or name the repositories.").into()
 }
 
 fn has_in_or_below(names: &[String], name: &str) -> bool {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, ensure};
 use gossamer_egress::{RemoteRegistry, read};
 use gossamer_oci::Digest;
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
@@ -20,6 +20,9 @@ pub(super) const SYSTEM_PATH: &str = "/api/v2.0/systeminfo";
 const PAGE_ITEMS: usize = 100;
 const PAGES_MAX: usize = 10_000;
 const PAGE_BYTES_MAX: usize = 64 << 20;
+
+/// None if the login may not list it. A robot may have only the right to pull.
+type Listed<T> = anyhow::Result<Option<Vec<T>>>;
 
 /// The API of a source that is a Harbor.
 pub(super) struct Harbor<'a>(&'a RemoteRegistry);
@@ -61,32 +64,37 @@ impl<'a> Harbor<'a> {
     }
 
     /// Those that the login may see.
-    pub(super) async fn projects(&self) -> anyhow::Result<Vec<Project>> {
+    pub(super) async fn projects(&self) -> Listed<Project> {
         self.list("projects").await.context("cannot list Harbor's projects")
     }
 
-    pub(super) async fn repositories(&self, project: &Project) -> anyhow::Result<Vec<String>> {
-        let listed: Vec<Repository> = self.list(&format!("projects/{}/repositories", project.name)).await?;
-        Ok(listed.into_iter().map(|repository| repository.name).collect())
+    pub(super) async fn repositories(&self, project: &Project) -> Listed<String> {
+        let listed = self.list::<Repository>(&format!("projects/{}/repositories", project.name)).await?;
+        Ok(listed.map(|listed| listed.into_iter().map(|repository| repository.name).collect()))
     }
 
     /// Without the platforms of indexes and without attachments, which come with their images.
-    pub(super) async fn untagged(&self, repository: &str) -> anyhow::Result<Vec<Digest>> {
+    pub(super) async fn untagged(&self, repository: &str) -> Listed<Digest> {
         let (project, name) = repository.split_once('/').context("its name has no project")?;
         // Harbor decodes the name twice.
         let name = name.replace('/', "%252F");
-        let listed: Vec<Artifact> =
-            self.list(&format!("projects/{project}/repositories/{name}/artifacts")).await?;
+        let call = format!("projects/{project}/repositories/{name}/artifacts");
+        let Some(listed) = self.list::<Artifact>(&call).await? else { return Ok(None) };
         let untagged = listed.into_iter().filter(|artifact| artifact.tags.as_ref().is_none_or(Vec::is_empty));
         // A push during the listing moves items to the next page, so that they come twice.
-        Ok(untagged.map(|artifact| artifact.digest).collect::<BTreeSet<_>>().into_iter().collect())
+        let digests: BTreeSet<_> = untagged.map(|artifact| artifact.digest).collect();
+        Ok(Some(digests.into_iter().collect()))
     }
 
-    async fn list<T: DeserializeOwned>(&self, call: &str) -> anyhow::Result<Vec<T>> {
+    async fn list<T: DeserializeOwned>(&self, call: &str) -> Listed<T> {
         let mut all = Vec::new();
         for page in 1..=PAGES_MAX {
             let path = format!("{API}/{call}?page={page}&page_size={PAGE_ITEMS}");
-            let answer = succeeded(self.0.fetch(Method::GET, &path, |request| request).await?).await?;
+            let answer = self.0.fetch(Method::GET, &path, |request| request).await?;
+            if page == 1 && matches!(answer.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+                return Ok(None);
+            }
+            let answer = succeeded(answer).await?;
             let total =
                 answer.headers().get("x-total-count").and_then(|total| total.to_str().ok()?.parse().ok());
             let total: usize = total.unwrap_or_default();
@@ -98,7 +106,7 @@ impl<'a> Harbor<'a> {
             all.extend(items);
             if is_last {
                 ensure!(all.len() >= total, "the source has listed only {} of {total}", all.len());
-                return Ok(all);
+                return Ok(Some(all));
             }
         }
         anyhow::bail!("the source's list has more than {PAGES_MAX} pages")

@@ -44,15 +44,15 @@ impl<'a> Kind<'a> {
             }
             let listed = match self {
                 Self::Gossamer(peer) => peer.untagged(repository).await,
-                Self::Harbor(harbor) => harbor.untagged(repository).await.map(Some),
+                Self::Harbor(harbor) => harbor.untagged(repository).await,
                 Self::Other => return,
             };
             match listed {
                 Ok(Some(digests)) => items.extend(digests.into_iter().map(Item::Untagged)),
                 Ok(None) => {
-                    report
-                        .warnings
-                        .push(format!("the source does not list the untagged images of {repository}"));
+                    let warning =
+                        format!("the source does not show this login the untagged images of {repository}");
+                    report.warnings.push(warning);
                 }
                 Err(error) => report.fail(repository, &error.context("cannot list its images without a tag")),
             }

@@ -38,7 +38,7 @@ impl Item {
     fn name(&self) -> String {
         match self {
             Self::Tag(tag) => format!(":{tag}"),
-            Self::Untagged(digest) => format!("@{digest}"),
+            Self::Untagged(digest) | Self::Named(digest) => format!("@{digest}"),
             Self::Entry(record) => format!(": {}", record.name()),
         }
     }
@@ -52,7 +52,9 @@ impl Item {
     ) -> anyhow::Result<Handled> {
         let (outcome, digest) = match self {
             Self::Entry(record) => (beskar::entry(copier, repository, record).await?, None),
-            Self::Untagged(digest) => (copier.untagged(repository, *digest).await?, None),
+            Self::Untagged(digest) | Self::Named(digest) => {
+                (copier.untagged(repository, *digest).await?, None)
+            }
             Self::Tag(tag) if beskar::is_state(repository, tag) => {
                 (state(copier, repository, tag).await?, None)
             }
@@ -111,17 +113,18 @@ impl Report {
             let handled = self.handled.entry(repository.clone()).or_default();
             let items: Vec<_> = items.iter().map(|item| (item, handled.get(&item.name()).copied())).collect();
             let mut outcomes = stream::iter(items)
-                .map(async |(item, earlier)| (item.name(), item.copy(copier, repository, earlier).await))
+                .map(async |(item, earlier)| (item, item.copy(copier, repository, earlier).await))
                 .buffer_unordered(jobs);
             while !self.has_given_up()
-                && let Some((name, outcome)) = outcomes.next().await
+                && let Some((item, outcome)) = outcomes.next().await
             {
+                let name = item.name();
                 match outcome {
                     Ok(handled) => {
                         self.handled.entry(repository.clone()).or_default().insert(name, handled);
                     }
                     // No deployment can pull it there, such as an old image without a signature.
-                    Err(error) if is_untagged(&name) && is_forbidden(&error) => {
+                    Err(error) if matches!(item, Item::Untagged(_)) && is_forbidden(&error) => {
                         self.warnings.push(format!("{repository}{name} is left out: {error:#}"));
                     }
                     Err(error) => self.fail(&format!("{repository}{name}"), &error),
