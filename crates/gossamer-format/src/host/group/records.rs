@@ -13,7 +13,7 @@ use tracing::warn;
 
 use super::choice::Choice;
 use super::member::{self, Member, Publication};
-use super::source::{Mark, Record};
+use super::source::{Mark, Record, Recorded};
 use super::stored::{AllRecords, Records, Stored};
 use super::uploads::unless_broken;
 use super::{Group, Selection, as_plugin};
@@ -307,7 +307,11 @@ impl Group {
             if !publishers.iter().any(|publisher| leaves(publisher)) {
                 continue;
             }
-            let choice = self.choose_among(name, &names).await?;
+            let mut choice = self.choose_among(name, &names).await?;
+            // A member that was deleted lists no names, but may still hold those that it has released.
+            if choice.record.is_some() && matches!(choice.recorded, Recorded::Nothing) {
+                choice = self.choose(name).await?;
+            }
             let Some(&owner) = choice.owners.first().filter(|owner| leaves(owner)) else { continue };
             let is_recorded = |it: &Publication<'_>| {
                 choice
