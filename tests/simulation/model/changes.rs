@@ -162,7 +162,22 @@ impl Model {
     /// Builds would break if a package hid the one that an upstream has served, here or through the group.
     pub(super) fn check_not_hiding(&self, repo: Repo, item: Item) -> Result<(), Verdict> {
         self.check_one_source(repo, item.0)?;
-        refuse_if(self.would_hide(repo, item), "it would hide what the upstream has served")
+        refuse_if(self.would_hide(repo, item), "it would hide what the upstream has served")?;
+        let may_replace = self.may_replace_served(repo, item);
+        refuse_if(
+            may_replace && repo.1 == Place::Shop,
+            "it would replace a version that the upstream has served",
+        )?;
+        // The model does not know whether the group has served that version.
+        skip_if(may_replace)
+    }
+
+    /// That also holds for a package which the repository has published already.
+    pub(super) fn may_replace_served(&self, repo: Repo, item: Item) -> bool {
+        let cache = repo.beside(Place::Shop);
+        let is_beside = repo == cache || [repo, cache].iter().all(|it| self.settings.members.contains(it));
+        let has_served = self.has_upstream(cache) && self.at(cache).served.contains_key(&item);
+        is_beside && has_served && self.at(repo).own(item).is_none()
     }
 
     pub(super) fn would_hide(&self, repo: Repo, item: Item) -> bool {

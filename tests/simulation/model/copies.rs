@@ -152,6 +152,8 @@ impl Model {
         for repo in repo.with_nested() {
             // The model does not know how settings come back.
             skip_if(settings.keep.contains_key(&Scope::Repo(repo)) || settings.upstreams.contains(&repo.0))?;
+            // Settings without an upstream replace the present ones, and the model cannot tell them from none.
+            skip_if(overwrites && self.has_upstream(repo))?;
             skip_if(self.rule_of(repo).is_some() && repo.0 != Kind::Image)?;
             let had_immutable = settings.immutable.iter().any(|(other, _)| *other == repo);
             skip_if(had_immutable && !self.settings.immutable.iter().any(|(other, _)| *other == repo))?;
@@ -169,7 +171,8 @@ impl Model {
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
             skip_if(exceptions::has_package_without_files(then))?;
             // Such a restore fails for that package, and brings the rest.
-            skip_if(then.live.iter().any(|file| !file.is_fetched && self.would_hide(repo, file.item())))?;
+            let hides = |item| self.would_hide(repo, item) || self.may_replace_served(repo, item);
+            skip_if(then.live.iter().any(|file| !file.is_fetched && hides(file.item())))?;
             let would_move = |tag: Item| {
                 then.own(tag).zip(now.own(tag)).is_some_and(|(then, now)| then.build != now.build)
             };

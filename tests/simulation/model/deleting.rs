@@ -40,7 +40,10 @@ impl Model {
     pub(super) fn delete(&mut self, repo: Repo, item: Item, how: Deleting) {
         let now = self.now;
         let is_meant = |file: &Artifact| file.has(item) && !file.is_fetched;
-        self.free_leftovers(repo);
+        // Forgetting or purging what is deleted already is no deletion.
+        if self.at(repo).own(item).is_some() {
+            self.free_leftovers(repo);
+        }
         let repository = self.at_mut(repo);
         match how {
             _ if repo.0 == Kind::Image => repository.delete_tag(item, now),
@@ -85,7 +88,9 @@ impl Model {
 
     pub(super) fn delete_image(&mut self, repo: Repo, build: Build, is_forever: bool) {
         let now = self.now;
-        self.free_leftovers(repo);
+        if self.at(repo).image(build).is_some() {
+            self.free_leftovers(repo);
+        }
         let repository = self.at_mut(repo);
         repository.delete(now, |image| image.build == build);
         if is_forever {
@@ -153,6 +158,7 @@ impl Model {
             !artifact.is_fetched && self.would_hide(repo, item),
             "it would hide what the upstream has served",
         )?;
+        skip_if(!artifact.is_fetched && self.may_replace_served(repo, item))?;
         let is_taken = repository.contradicts(item, artifact.build, artifact.is_fetched);
         refuse_if(is_taken, "the name belongs to other content")?;
         Ok(self.room(repo, &artifact.blobs(repo.0), 0)? && *is_kept)

@@ -53,9 +53,16 @@ impl Model {
                 }
             }
             Operation::Offer(kind, item, build) => {
-                assign(&mut self.upstream.offers, (kind, item), build);
-                let Upstream { ever_offered, ever_withdrawn, .. } = &mut self.upstream;
-                if build.is_some() { ever_offered } else { ever_withdrawn }.insert((kind, item));
+                let Upstream { offers, ever_offered, ever_withdrawn, .. } = &mut self.upstream;
+                // Other content under the same name withdraws the earlier one.
+                if build.is_none() || offers.get(&(kind, item)).is_some_and(|earlier| Some(*earlier) != build)
+                {
+                    ever_withdrawn.insert((kind, item));
+                }
+                if build.is_some() {
+                    ever_offered.insert((kind, item));
+                }
+                assign(offers, (kind, item), build);
             }
             Operation::Outage(is_down) => self.upstream.is_down = is_down,
             Operation::RestartCore { .. } | Operation::RestartPlugin(_) | Operation::Subscriber { .. } => {}
