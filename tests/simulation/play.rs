@@ -93,8 +93,11 @@ impl Game {
 
     /// Does what follows from a step outside the registry, or would happen in it within the hour.
     async fn catch_up(&mut self, step: Step) -> Result<(), Fault> {
-        if let Step::Operate(Operation::Offer(..)) = step {
+        if let Step::Operate(Operation::Offer(kind, item, _)) = step {
             self.product.serve_offers(&self.model);
+            if let Some(Step::Look(who, repo, way)) = self.model.look_at_offer(kind, item) {
+                self.look(who, repo, way).await.map_err(broken("indexes follow"))?;
+            }
         }
         if matches!(
             step,

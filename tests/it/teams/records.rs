@@ -178,3 +178,18 @@ async fn settings_that_cannot_be_read_are_kept_and_named_until_a_file_replaces_t
     admin.run("apply -f registry.toml --yes");
     assert!(admin.run("export").contains(SECRET_URL) && !findings().contains("settings-unreadable"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn work_in_the_background_leaves_nothing_of_a_deleted_group() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    for member in ["first", "second"] {
+        assert_eq!(admin.publish(member, "ui").await, 201);
+    }
+    // The group would refuse `ui` if it still had the record of the member before.
+    for member in ["first", "second"].repeat(4) {
+        admin.run(&format!("repo set npm/all --include npm/{member}"));
+        assert_eq!(admin.request(Method::GET, "/artifacts/npm/all/ui").send().await.unwrap().status(), 200);
+        admin.run("repo delete npm/all --yes");
+    }
+}

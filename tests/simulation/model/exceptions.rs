@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::repository::{Artifact, Repository};
 use super::{Model, Verdict, quota};
-use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team};
-use crate::step::{Change, Deleting, Operation, Setting, Step};
+use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
+use crate::step::{Change, Deleting, Operation, Setting, Step, Way};
 
 const UNDO_HOURS: u64 = 7 * 24;
 
@@ -129,6 +129,13 @@ impl Model {
         self.upstream.is_down || (cache.0.has_groups() && !is_offered && self.at(cache).has_fetched(package))
     }
 
+    /// `operating/retention.md`: a clean-up goes by the last index. This look tells the registry of a change at the upstream.
+    pub fn look_at_offer(&self, kind: Kind, Item(package, _): Item) -> Option<Step> {
+        let cache = Repo(kind, Place::Shop);
+        let is_cached = kind.has_groups() && self.has_upstream(cache) && self.at(cache).has_fetched(package);
+        is_cached.then_some(Step::Look(Who::Admin, cache, Way::Index(package)))
+    }
+
     /// `operating/retention.md`: a clean-up spares what is relisted, and what the upstream has withdrawn.
     pub(super) fn is_irreplaceable(&self, repo: Repo, item: Item) -> bool {
         let key = (repo.0, item);
@@ -210,6 +217,9 @@ impl Model {
                     together.iter().map(|deletion| 1 + deletion.artifact.attachments.len()).sum();
                 bytes += blobs as u64 * quota::BLOB_BYTES_MAX;
                 for deletion in together {
+                    // `reference/storage.md`, "What is live": replaced files go first, after the grace period.
+                    let is_first = deletion.is_overwritten && now.hours > deletion.time.hours;
+                    deletion.is_kept &= !is_first || quota == u64::MAX;
                     deletion.is_kept &= bytes <= quota && now.hours - deletion.time.hours < UNDO_HOURS;
                 }
             }

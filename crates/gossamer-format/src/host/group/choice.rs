@@ -6,7 +6,7 @@ use gossamer_sdk::Digest;
 use gossamer_sdk::files::calls::{Package, Survey, Surveyed};
 
 use super::member::{self, Member, Publication};
-use super::source::Recorded;
+use super::source::{Mark, Record, Recorded};
 use super::stored::{AllRecords, Records, Stored};
 use super::{Group, as_plugin, short};
 use crate::host::notes;
@@ -114,6 +114,15 @@ impl Group {
             publications.extend(members.map(|member| Publication { member, name: name.to_owned() }));
         }
         let records = self.records(package, Some(&names.records)).await?;
+        let is_unlisted = |Record { name, mark, .. }: &Record<'_>| {
+            let source = mark.find(&self.members, name);
+            matches!(mark, Mark::Publisher(_))
+                && source.is_some_and(|source| publications.iter().all(|it| it.member != source))
+        };
+        // A member that was deleted lists no names, but may still hold those that it has released.
+        if records.all.iter().any(is_unlisted) {
+            return self.choose(package).await;
+        }
         self.decide(package, publications, records, &names.surveyed).await
     }
 

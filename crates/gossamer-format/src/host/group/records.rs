@@ -13,7 +13,7 @@ use tracing::warn;
 
 use super::choice::Choice;
 use super::member::{self, Member, Publication};
-use super::source::{Mark, Record, Recorded};
+use super::source::{Mark, Record};
 use super::stored::{AllRecords, Records, Stored};
 use super::uploads::unless_broken;
 use super::{Group, Selection, as_plugin};
@@ -229,14 +229,27 @@ impl Group {
     /// False if another request has written one of them first.
     pub(super) async fn commit_records(&self, puts: &[PutFile]) -> Result<bool> {
         for puts in puts.chunks(Commit::CHANGES_MAX) {
+            if self.is_deleted().await? {
+                break;
+            }
             let mut commit = self.host.commit("index")?;
             commit.changes.extend(puts.iter().cloned().map(Into::into));
             match without_quota(self.host.as_plugin.commit_files(self.repository.metadata(), &commit)).await {
                 Err(error) if error.unmet().is_some() => return Ok(false),
                 result => drop(result?),
             }
+            // A deletion takes the settings first, so it either finds these records or is noticed here.
+            if self.is_deleted().await? {
+                self.host.as_plugin.delete_repository(self.repository.metadata()).await?;
+            }
         }
         Ok(true)
+    }
+
+    /// Whether that has happened since it was read. The next group of its name must not get its records.
+    async fn is_deleted(&self) -> Result<bool> {
+        let record = self.host.as_plugin.record(self.repository.as_str()).await?;
+        Ok(self.settings.revision.is_some() && record.sections.content.is_none())
     }
 }
 
@@ -307,11 +320,7 @@ impl Group {
             if !publishers.iter().any(|publisher| leaves(publisher)) {
                 continue;
             }
-            let mut choice = self.choose_among(name, &names).await?;
-            // A member that was deleted lists no names, but may still hold those that it has released.
-            if choice.record.is_some() && matches!(choice.recorded, Recorded::Nothing) {
-                choice = self.choose(name).await?;
-            }
+            let choice = self.choose_among(name, &names).await?;
             let Some(&owner) = choice.owners.first().filter(|owner| leaves(owner)) else { continue };
             let is_recorded = |it: &Publication<'_>| {
                 choice
