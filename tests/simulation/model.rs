@@ -39,6 +39,8 @@ pub struct Model {
     /// The repositories that a group has ever included.
     former_members: BTreeSet<Repo>,
     exported: Option<Settings>,
+    /// When the whole registry was last restored.
+    restored: Option<Time>,
     backup: Option<(Settings, BTreeMap<Repo, Repository>)>,
     /// The bytes that the product has last reported, which were found to agree with the model.
     pub usage: BTreeMap<Team, u64>,
@@ -87,6 +89,7 @@ impl Model {
             sources: sources::Sources::default(),
             former_members: BTreeSet::new(),
             exported: None,
+            restored: None,
             backup: None,
             usage: BTreeMap::new(),
         }

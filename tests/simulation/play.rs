@@ -138,6 +138,10 @@ impl Game {
     }
 
     async fn compare_indexes(&self, step: Step) -> Result<(), String> {
+        // A list has the name of a plain file also if only the upstream's is stored.
+        if let Step::Change(_, repo @ Repo(Kind::Static, _), Change::Publish(item, _)) = step {
+            self.look(Who::Admin, repo, Way::Manifest(item)).await?;
+        }
         let repos = touched(step).0.map_or(self.model.repos(), Repo::with_nested);
         for repo in repos {
             for package in repo.0.packages() {

@@ -9,6 +9,9 @@ use crate::step::{Change, Deleting, Operation, Setting, Step, Way};
 
 const UNDO_HOURS: u64 = 7 * 24;
 
+/// Three actions with their looks.
+const STEPS_AFTER_RESTORE: u64 = 15;
+
 /// Whether the product may take a moment to agree with the model. After other steps, the very next look must agree.
 pub fn takes_effect_later(before: &Model, step: Step) -> bool {
     match step {
@@ -134,6 +137,26 @@ impl Model {
         let cache = Repo(kind, Place::Shop);
         let is_cached = kind.has_groups() && self.has_upstream(cache) && self.at(cache).has_fetched(package);
         is_cached.then_some(Step::Look(Who::Admin, cache, Way::Index(package)))
+    }
+
+    /// The same page: without an index, the registry would not learn that a fetched file has gone or come back.
+    pub(super) fn would_miss_offer(&self, kind: Kind, item: Item, is_offered: bool) -> bool {
+        let cache = Repo(kind, Place::Shop);
+        let is_change = self.upstream.offers.contains_key(&(kind, item)) != is_offered;
+        let has_index = self.has_upstream(cache) && !self.upstream.is_down && !self.at(cache).claims(item.0);
+        kind.has_groups() && is_change && !has_index && self.at(cache).find(item, true).is_some()
+    }
+
+    /// `operating/backup.md`: after a restore, plugins write their indexes again, and a collection finds the replaced ones.
+    pub fn may_replace_indexes_meanwhile(&self) -> bool {
+        self.restored.is_some_and(|restored| self.now.step - restored.step < STEPS_AFTER_RESTORE)
+    }
+
+    /// `reference/formats.md`, "Released names": an earlier snapshot of this name has published the package. Only some
+    /// formats let that hide what the present one has got from an upstream.
+    pub(super) fn is_claimed_by_earlier_snapshot(&self, repo: Repo, package: Package) -> bool {
+        let snapshot = self.at(repo);
+        snapshot.is_frozen_cache && snapshot.claims(package) && !snapshot.stores(package)
     }
 
     /// `operating/retention.md`: a clean-up spares what is relisted, and what the upstream has withdrawn.

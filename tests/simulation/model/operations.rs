@@ -20,6 +20,9 @@ impl Model {
                 }
             }
         }
+        if let Operation::Offer(kind, item, build) = operation {
+            skip_if(self.would_miss_offer(kind, item, build.is_some()))?;
+        }
         skip_if(operation == Operation::Restore && self.backup.is_none())?;
         skip_if(operation == Operation::Outage(self.upstream.is_down))?;
         Ok(true)
@@ -46,6 +49,7 @@ impl Model {
                 (self.settings, self.repositories) = (settings, repositories);
                 self.settings.withdraw_again(&latest);
                 self.served_from.clear();
+                self.restored = Some(self.now);
                 // A backup has only what is live.
                 for repository in self.repositories.values_mut() {
                     repository.deleted.clear();

@@ -130,6 +130,11 @@ impl Model {
                 vec![Exactly(Found::Refused), Expected::names([], [])]
             }
             _ if !self.may(who, right, repo) => vec![Exactly(Found::Refused)],
+            Way::File(Item(package, _)) | Way::Index(package)
+                if self.is_claimed_by_earlier_snapshot(repo, package) =>
+            {
+                Vec::new()
+            }
             Way::File(Item(package, _)) | Way::Index(package) if self.may_be_frozen(repo, package) => {
                 self.frozen(repo, way)
             }

@@ -227,9 +227,14 @@ impl Product {
             (answer.is_success(), fields.iter().map(|field| answer.json()[field].take()).collect())
         };
         let (mut foreseen, done) = (outcome(&preview), outcome(&answer));
-        if matches!(step, Step::Operate(Operation::Collect { .. })) && model.may_free_blobs_meanwhile() {
+        if matches!(step, Step::Operate(Operation::Collect { .. })) {
             for ((field, foreseen), done) in fields.iter().zip(&mut foreseen.1).zip(&done.1) {
-                if ["blobs", "bytes"].contains(field) && done.as_u64() < foreseen.as_u64() {
+                let may_differ = if done.as_u64() < foreseen.as_u64() {
+                    model.may_free_blobs_meanwhile()
+                } else {
+                    model.may_replace_indexes_meanwhile()
+                };
+                if ["blobs", "bytes"].contains(field) && may_differ {
                     *foreseen = done.clone();
                 }
             }
