@@ -164,7 +164,10 @@ impl Model {
         let key = (repo.0, item);
         let is_withdrawn =
             self.settings.upstreams.contains(&repo.0) && !self.upstream.offers.contains_key(&key);
-        repo.1 == Place::Shop && (is_withdrawn || self.settings.relisted.contains(&key))
+        // Plain files have no index that could show a withdrawal.
+        repo.0.has_groups()
+            && repo.1 == Place::Shop
+            && (is_withdrawn || self.settings.relisted.contains(&key))
     }
 
     /// `reference/storage.md`, "What is live": beyond a quota, deleted and replaced blobs go in the background. A
