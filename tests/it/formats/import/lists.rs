@@ -94,6 +94,8 @@ fn what_another_registry_may_not_have_listed_is_named_and_an_image_can_be_asked_
     let pinned = add(&quay, "shop/web", "earlier", &[]);
     add(&quay, "shop/web", "newest", &["latest"]);
     core.fails(&["import", &quay.url("")], 4, "lists no repository");
+    quay.put_reply("v2/_catalog", Reply::status(507));
+    core.fails(&["import", &quay.url("")], 1, "Run the command again");
 
     quay.put("v2/_catalog", r#"{"repositories":["shop/web"]}"#);
     let warnings = core.run(&["import", &quay.url("")])["warnings"].to_string();

@@ -64,12 +64,11 @@ impl Proxied {
         self.record_contact(failure);
         match moved {
             Ok(true) => reporter.finish(Ok(new.digest), Duration::ZERO),
-            Ok(false) => {
+            // Harbor stops single platforms, whose clients get its refusal. The others get the new image.
+            Ok(false) | Err(Miss::Withheld(_)) => {
                 self.move_once_pulled(tag.clone(), Arc::clone(old), Arc::clone(new));
                 reporter.finish(Ok(new.digest), self.cache.freshness());
             }
-            // Harbor judges the platforms of an index, and not the index.
-            Err(miss @ Miss::Withheld(_)) => reporter.finish(Err(miss), REST.min(self.cache.freshness())),
             Err(miss) => {
                 warn!(repository = %self.local, %tag, reason = %miss, "Serving a tag that has moved to an image that cannot be fetched");
                 // The loss of one layer must not pass for the deletion of the tag.

@@ -59,7 +59,7 @@ impl Asked {
             Kind::Other => false,
         };
         let catalog = self.catalog(source, report).await?;
-        if !sees_all && catalog.is_empty() && self.is_all() {
+        if !sees_all && catalog.is_empty() && self.is_all() && !report.has_failed() {
             // Quay answers so without a login.
             return Err(refused("the source lists no repository"));
         } else if !sees_all && !catalog.is_empty() {

@@ -214,14 +214,17 @@ async fn the_last_pull_stays_with_its_index_and_its_attestation_however_small_th
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_tag_that_moves_to_a_platform_which_the_upstream_stops_gets_that_refusal() {
+async fn after_a_tag_has_moved_only_the_platform_that_the_upstream_stops_is_refused() {
     let hub = Hub::start("tag_seconds = 0").await;
     push_attested(&hub, "first");
     pull_first_platform(&hub).await;
-    let stopped = format!("v2/app/manifests/{}", push_attested(&hub, "second")[0].digest);
+    let parts = push_attested(&hub, "second");
+    let stopped = format!("v2/app/manifests/{}", parts[0].digest);
     hub.upstream
         .put_reply(&stopped, Reply::status(412).body(r#"{"errors":[{"message":"it is vulnerable"}]}"#));
-    assert!(matches!(hub.manifest("app:1").await, Err(Miss::Withheld(_))));
+    assert_eq!(hub.manifest("app:1").await.unwrap().children()[0].digest, parts[0].digest);
+    assert!(matches!(hub.manifest(&format!("app:{}", parts[0].digest)).await, Err(Miss::Withheld(_))));
+    assert_eq!(hub.pull(&format!("app:{}", parts[2].digest)).await, 1);
     assert!(!hub.caches.0[0].health.has_failed("the new image of hub/app:1"));
 }
 
