@@ -139,13 +139,17 @@ impl Hosted for Projects {
             .map_err(in_api)
     }
 
-    async fn settle(&self, _: &Repository, parts: &[RepositoryName]) -> Result<(), ApiError> {
+    async fn settle(&self, repository: &Repository, parts: &[RepositoryName]) -> Result<(), ApiError> {
         for place in parts.iter().filter_map(Place::of).collect::<Vec<_>>() {
             let refreshed = self.index.refresh(&place, &Changed::Everything).await;
             if let Err(IndexError::Client(error)) = refreshed {
                 return Err(error.into());
             }
             refreshed.map_err(ApiError::internal)?;
+        }
+        // A snapshot that was made has its mark, and so keeps all its pages.
+        if parts.iter().any(|part| part.as_str().ends_with("/gossamer.snapshot")) {
+            self.index.delete_late_pages(repository, parts).await?;
         }
         Ok(())
     }

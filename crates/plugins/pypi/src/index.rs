@@ -3,6 +3,7 @@
 //! The pages are the only state, and they are in the registry. A writer states which version of the page it has read,
 //! so that no instance overwrites another's changes.
 
+mod late;
 mod root;
 
 use std::collections::{BTreeMap, BTreeSet};

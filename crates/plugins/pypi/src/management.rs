@@ -201,7 +201,7 @@ async fn delete_repository(
     Parameters(named, _): Parameters<Named>,
 ) -> Result<Answer, ApiError> {
     let repository: Repository = named.repository.parse()?;
-    existing_parts(&plugin, &repository).await?;
+    let parts = existing_parts(&plugin, &repository).await?;
     if is_snapshot(&plugin.context, &repository).await? {
         return Err(ApiError::Aborted(format!(
             "{repository} is a snapshot: use `gossamer repo delete-snapshot`"
@@ -212,6 +212,7 @@ async fn delete_repository(
     plugin.context.registry.delete_repository(repository.content()).await?;
     plugin.upstreams.proxy.settings_changed(repository.as_str());
     delete_parts(&plugin.context, &repository).await?;
+    plugin.index.delete_late_pages(&repository, &parts).await?;
     Ok(Answer(json!({})))
 }
 

@@ -239,7 +239,7 @@ impl Group {
                 result => drop(result?),
             }
             // A deletion takes the settings first, so it either finds these records or is noticed here.
-            // With earlier records in it, the part is that deletion's to take, which may yet be refused.
+            // A part with earlier records stays here, since that deletion may still be refused.
             let part = self.repository.metadata();
             if self.is_deleted().await? && self.host.as_plugin.tags(part).await?.len() <= puts.len() {
                 self.host.as_plugin.delete_repository(part).await?;

@@ -69,17 +69,13 @@ impl Index {
         known: &mut Option<(Digest, RootPage)>,
         pending: &BTreeMap<Project, bool>,
     ) -> Result<(), IndexError> {
-        for attempt in 0..ATTEMPTS_MAX {
+        for _ in 0..ATTEMPTS_MAX {
             let before = self.known_list(repository, known.take()).await?;
             let mut page = before.as_ref().and_then(|(_, page)| page.clone()).unwrap_or_default();
             for (project, is_there) in pending {
                 page.set(project, *is_there);
             }
             if before.is_none() && page.is_empty() {
-                // The repository was deleted under the last attempt, whose blobs would keep it and its readers.
-                if attempt > 0 && self.registry.tags(repository.content()).await?.is_empty() {
-                    self.registry.delete_repository(repository.content()).await?;
-                }
                 return Ok(());
             }
             if let Some(digest) =
