@@ -149,7 +149,7 @@ impl Hosted for Projects {
         }
         // A snapshot that was made has its mark, and so keeps all its pages.
         if parts.iter().any(|part| part.as_str().ends_with("/gossamer.snapshot")) {
-            self.index.delete_late_pages(repository, parts).await?;
+            self.index.delete_late_pages(&self.context, repository, parts).await?;
         }
         Ok(())
     }

@@ -212,7 +212,7 @@ async fn delete_repository(
     plugin.context.registry.delete_repository(repository.content()).await?;
     plugin.upstreams.proxy.settings_changed(repository.as_str());
     delete_parts(&plugin.context, &repository).await?;
-    plugin.index.delete_late_pages(&repository, &parts).await?;
+    plugin.index.delete_late_pages(&plugin.context, &repository, &parts).await?;
     Ok(Answer(json!({})))
 }
 
