@@ -1,5 +1,6 @@
 //! Python packages: published with twine and uv, installed with pip and uv, even while the plugin is down or restarted.
 
+mod at_once;
 mod upstream;
 
 use std::collections::BTreeSet;

@@ -107,13 +107,6 @@ impl Game {
         ) {
             self.product.spread_settings().await;
         }
-        let mut due =
-            if step == Step::Operate(Operation::Apply) { self.model.wide_rules() } else { Vec::new() };
-        while let Some(step) = due.pop().or_else(|| self.model.hourly_clean_up()) {
-            let answer = self.product.run_without_preview(step);
-            compare_answer(Verdict::Accept, &answer).map_err(broken("a clean-up can be set again"))?;
-            self.model.apply(step);
-        }
         if step == Step::Operate(Operation::Restore) {
             self.product.allow_upstreams(&self.model);
         }
@@ -121,6 +114,13 @@ impl Game {
             matches!(step, Step::Operate(Operation::Outage(_) | Operation::Apply | Operation::Restore));
         if is_operation || matches!(step, Step::Set(_, Setting::Upstream(..))) {
             self.product.until_upstreams_are_up(&self.model).await;
+        }
+        let mut due =
+            if step == Step::Operate(Operation::Apply) { self.model.wide_rules() } else { Vec::new() };
+        while let Some(step) = due.pop().or_else(|| self.model.hourly_clean_up()) {
+            let answer = self.product.run_without_preview(step);
+            compare_answer(Verdict::Accept, &answer).map_err(broken("a clean-up can be set again"))?;
+            self.model.apply(step);
         }
         Ok(())
     }

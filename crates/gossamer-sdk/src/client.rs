@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use gossamer_cluster::Cluster;
 use gossamer_events::{LogId, Position, Sequence};
 use gossamer_identity::Identity;
+use gossamer_keep::calls::IF_EXISTS_HEADER;
 use gossamer_oci::files::{CALLS_HEADER, REPEATED_HEADER};
 use gossamer_oci::push::Step;
 use gossamer_oci::refusal::Code;
@@ -82,6 +83,7 @@ pub struct RegistryClient {
     transport: Arc<dyn Transport>,
     /// Whether requests are made for the user whose request is being answered.
     is_for_user: bool,
+    creates_repositories: bool,
 }
 
 /// One file as an OCI artifact: a manifest with an empty config and one titled layer.
@@ -181,6 +183,23 @@ impl ClientError {
         error.get("message")?.as_str().map(str::to_owned)
     }
 
+    /// Whether content that the plugin has just stored or listed is gone, as after a deletion of its repository.
+    #[doc(hidden)]
+    pub fn lacks_content(&self) -> bool {
+        let Self::Refused { status: StatusCode::BAD_REQUEST, message } = self else { return false };
+        let body: serde_json::Value = serde_json::from_str(message).unwrap_or_default();
+        body.pointer("/errors/0/code").is_some_and(|code| code == "MANIFEST_BLOB_UNKNOWN")
+    }
+
+    /// What to tell the user of a plugin. Unlike the plugin's author, they have not left out any content.
+    #[doc(hidden)]
+    pub fn reason_for_user(&self) -> String {
+        if self.lacks_content() {
+            return "the content was deleted meanwhile, perhaps with its repository, and is not published: try again".to_owned();
+        }
+        self.reason()
+    }
+
     /// What the registry has said, without the JSON around it.
     pub fn reason(&self) -> String {
         let said = || {
@@ -196,6 +215,7 @@ impl ClientError {
         match self {
             Self::Content => StatusCode::BAD_REQUEST,
             Self::Refused { status: StatusCode::CONFLICT, .. } => StatusCode::CONFLICT,
+            Self::Refused { .. } if self.lacks_content() => StatusCode::CONFLICT,
             // A client that retries reaches the new owner, or sees what the other writer did.
             Self::Fenced { .. } | Self::Conflict { .. } | Self::Unreachable(_) | Self::Lost(_) => {
                 StatusCode::SERVICE_UNAVAILABLE
@@ -264,12 +284,16 @@ fn with_fence(request: http::request::Builder) -> http::request::Builder {
 impl RegistryClient {
     /// The registry of the mesh, through any of its cores.
     pub(crate) fn of_mesh(cluster: Cluster, identity: &Identity, tasks: TaskTracker) -> Self {
-        Self { transport: Arc::new(mesh::Mesh::new(cluster, identity, tasks)), is_for_user: true }
+        Self {
+            transport: Arc::new(mesh::Mesh::new(cluster, identity, tasks)),
+            is_for_user: true,
+            creates_repositories: true,
+        }
     }
 
     /// A registry in this process: `router` answers `/v2`. For tests of plugins.
     pub fn in_process(registry: Router) -> Self {
-        Self { transport: Arc::new(InProcess::new(registry)), is_for_user: true }
+        Self { transport: Arc::new(InProcess::new(registry)), is_for_user: true, creates_repositories: true }
     }
 
     /// A client with the plugin's own rights, also while a user's request is being answered.
@@ -278,6 +302,13 @@ impl RegistryClient {
     /// may only create files must be able to cause a new index, but not to replace a file.
     pub fn as_plugin(&self) -> Self {
         Self { is_for_user: false, ..self.clone() }
+    }
+
+    /// A client whose writes are refused with 409 once their repository has no part left.
+    ///
+    /// Use it for what the plugin derives or fetches, so that work in progress does not bring back a deleted repository.
+    pub fn if_exists(&self) -> Self {
+        Self { creates_repositories: false, ..self.clone() }
     }
 
     /// Streams `content` into the registry as one artifact and tags it. `Ok` means that it is durable.
@@ -416,6 +447,18 @@ impl RegistryClient {
         Ok(answer.map_or(Deleted::Before, |answer| Deleted::Now(event(&answer))))
     }
 
+    /// Frees the space of a manifest that the plugin has replaced and deleted. Clients can then no longer read its blobs.
+    #[doc(hidden)]
+    pub async fn forget_replaced(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<(), ClientError> {
+        let path = format!("/v2/{repository}/manifests/{digest}?replaced=true");
+        let ask = || Request::delete(&path).body(Body::empty());
+        found(self.ask(&ask).await?).await.map(drop)
+    }
+
     /// The content of a blob as a stream, or none if it does not exist. The digest is not verified on the way.
     pub async fn blob(
         &self,
@@ -510,6 +553,9 @@ impl RegistryClient {
         let delegation = if self.is_for_user { Delegation::current() } else { Delegation::default() };
         delegation.attach(request.headers_mut());
         clean_up::mark_without_quota(request.headers_mut());
+        if !self.creates_repositories {
+            request.headers_mut().insert(IF_EXISTS_HEADER, HeaderValue::from_static("1"));
+        }
         gossamer_node::traces::propagate(request.headers_mut());
         self.transport.send(core, request).await.inspect(|answer| delegation.observe(answer.headers()))
     }

@@ -256,6 +256,16 @@ pub trait Hosted: Send + Sync + 'static {
         None
     }
 
+    /// Takes those files out of a clean-up's `surplus` that were fetched, and could not be fetched again now.
+    #[doc(hidden)]
+    fn without_last_copies(
+        &self,
+        _repository: &Repository<Self::Layout>,
+        surplus: Vec<Item>,
+    ) -> impl Future<Output = Result<Vec<Item>, ApiError>> + Send {
+        async { Ok(surplus) }
+    }
+
     /// Adds every file that is a version of something.
     fn versions(
         &self,
@@ -371,6 +381,9 @@ impl fmt::Debug for AnyLifecycle {
     }
 }
 
+/// What is still there after so many rounds was uploaded since, and is a new repository.
+const DELETION_ROUNDS_MAX: usize = 8;
+
 /// The parts that a repository has now.
 pub async fn parts<L: Layout>(
     context: &Context,
@@ -398,10 +411,16 @@ pub async fn delete_parts<L: Layout>(context: &Context, repository: &Repository<
 
 fn delete_parts_of<'a>(context: &'a Context, repository: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
     Box::pin(async move {
-        let mut parts = parts_of(context, repository).await?;
-        parts.sort_by_key(|part| last(part) == SNAPSHOT_PART);
-        for part in parts {
-            context.registry.delete_repository(&part).await?;
+        // An index that is being written can bring back its part while others remain, and not once none does.
+        for _ in 0..DELETION_ROUNDS_MAX {
+            let mut parts = parts_of(context, repository).await?;
+            if parts.is_empty() {
+                break;
+            }
+            parts.sort_by_key(|part| last(part) == SNAPSHOT_PART);
+            for part in parts {
+                context.registry.delete_repository(&part).await?;
+            }
         }
         Ok(())
     })

@@ -72,3 +72,48 @@ async fn the_rule_of_a_pattern_spares_immutable_tags_and_an_import_moves_none() 
     source.push("shop/web", "v1", &image("other")).await;
     refuses(&mesh, &format!("import {} --overwrite", source.base()), "immutable");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_names_the_images_that_a_pattern_only_seems_to_cover() {
+    let mesh = crate::core().await;
+    mesh.push("shop", "v1", &image("1")).await;
+    let admin = Person::admin(&mesh);
+    let said = |pattern: &str| {
+        let output = admin.output(&format!("repo set {pattern} --immutable v*"));
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    for (pattern, missed) in [("**/builder", "builder"), ("team/**/base", "team/base"), ("shop/**", "shop")] {
+        assert!(said(pattern).contains(&format!("give '{missed}' its own --immutable")), "{pattern}");
+    }
+    assert!(!said("other/**").contains("its own"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_with_only_one_tag_spares_an_image_that_another_needs() {
+    let mesh = crate::core().await;
+    let digest = mesh.push("shop/web", "build", &image("1")).await;
+    mesh.push("shop/web", "release", &image("1")).await;
+    let delete = async |reference: &str| {
+        let answer =
+            mesh.request(Method::DELETE, &format!("/v2/shop/web/manifests/{reference}")).send().await;
+        answer.unwrap().status()
+    };
+    for only in ["build", ""] {
+        assert_eq!(delete(&format!("{digest}?only_tag={only}")).await, StatusCode::CONFLICT, "{only}");
+    }
+    let size = image("1").manifest().to_string().len();
+    let platform =
+        json!({ "mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": digest, "size": size });
+    let kind = "application/vnd.oci.image.index.v1+json";
+    let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": [platform] });
+    let push = mesh.request(Method::PUT, "/v2/shop/web/manifests/all").header("content-type", kind);
+    assert_eq!(push.body(index.to_string()).send().await.unwrap().status(), StatusCode::CREATED);
+    assert_eq!(delete(&format!("{digest}?only_tag=*")).await, StatusCode::CONFLICT);
+    assert_eq!(tags(&mesh, "shop/web").await, json!(["all", "build", "release"]));
+
+    for reference in ["all", "release", &format!("{digest}?only_tag=build")] {
+        assert_eq!(delete(reference).await, StatusCode::ACCEPTED, "{reference}");
+    }
+    assert_eq!(tags(&mesh, "shop/web").await, json!([]));
+}

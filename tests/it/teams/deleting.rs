@@ -434,3 +434,16 @@ async fn a_teams_rule_gains_stored_content_only_after_somebody_has_seen_the_list
     admin.run("repo keep lab/ci/** 1 --yes");
     admin.run("repo keep lab/ci/** 0");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_quota_refuses_an_upload_before_its_content() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let olga = owner(&mesh, "1MiB");
+    mesh.push("shop/web", "1", &image(1)).await;
+    let begin = async || olga.request(Method::POST, "/v2/shop/api/blobs/uploads/").send().await.unwrap();
+    assert_eq!(begin().await.status(), 202);
+    Person::admin(&mesh).run("team set shop --quota 5KiB");
+    let refusal = begin().await;
+    assert_eq!(refusal.status(), 403);
+    assert!(refusal.text().await.unwrap().contains("quota"));
+}

@@ -93,10 +93,17 @@ impl Model {
             let files = self
                 .beyond(rule, highest_first)
                 .into_iter()
-                .filter(|file| !is_latest(file) && !file.is_restored);
+                .filter(|file| !is_latest(file) && !file.is_restored)
+                .filter(|file| !is_fetched || !self.is_last_copy(repo, file.item()));
             surplus.extend(files.map(|file| (file.item(), is_fetched)));
         }
         surplus
+    }
+
+    /// Whether the repository has an upstream that does not serve this now.
+    fn is_last_copy(&self, repo: Repo, item: Item) -> bool {
+        let is_served = !self.upstream.is_down && self.upstream.offers.contains_key(&(repo.0, item));
+        self.has_upstream(repo) && !is_served
     }
 
     fn surplus_images(&self, repo: Repo, rule: Keep, has_grace: bool) -> BTreeSet<Build> {

@@ -132,14 +132,14 @@ impl Model {
         self.upstream.is_down || (cache.0.has_groups() && !is_offered && self.at(cache).has_fetched(package))
     }
 
-    /// `operating/retention.md`: a clean-up goes by the last index. This look tells the registry of a change at the upstream.
+    /// `operating/retention.md`: a version that is known to be withdrawn is not counted. This look makes that known.
     pub fn look_at_offer(&self, kind: Kind, Item(package, _): Item) -> Option<Step> {
         let cache = Repo(kind, Place::Shop);
         let is_cached = kind.has_groups() && self.has_upstream(cache) && self.at(cache).has_fetched(package);
         is_cached.then_some(Step::Look(Who::Admin, cache, Way::Index(package)))
     }
 
-    /// The same page: without an index, the registry would not learn that a fetched file has gone or come back.
+    /// The same page: without an index, the registry would count a version that has gone, or not one that is back.
     pub(super) fn would_miss_offer(&self, kind: Kind, item: Item, is_offered: bool) -> bool {
         let cache = Repo(kind, Place::Shop);
         let is_change = self.upstream.offers.contains_key(&(kind, item)) != is_offered;
@@ -159,7 +159,7 @@ impl Model {
         snapshot.is_frozen_cache && snapshot.claims(package) && !snapshot.stores(package)
     }
 
-    /// `operating/retention.md`: a clean-up spares what is relisted, and what the upstream has withdrawn.
+    /// `operating/retention.md`: a clean-up neither counts nor deletes what is relisted, or known to be withdrawn.
     pub(super) fn is_irreplaceable(&self, repo: Repo, item: Item) -> bool {
         let key = (repo.0, item);
         let is_withdrawn =

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use gossamer_events::{Origin, Sequence};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 
+use crate::premises::Premises;
+
 tokio::task_local! {
     static REQUESTER: Option<Arc<Requester>>;
 }
@@ -26,6 +28,7 @@ pub struct Requester {
     pub path: String,
     /// Whether a plugin has stated that the request adds no content. No quota refuses it then.
     pub adds_no_content: bool,
+    pub premises: Premises,
 }
 
 /// One change of a tag, manifest, blob or repository.

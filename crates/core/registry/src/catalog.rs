@@ -432,6 +432,26 @@ pub(crate) struct ReferrersQuery<'a> {
 // === impl Change ===
 
 impl Change {
+    /// The repository whose content it adds to or takes from, unless that is the upkeep of a cache or of the store.
+    pub(crate) fn repository(&self) -> Option<&RepositoryName> {
+        if let Self::Collection(CollectionChange::Expire(expire)) = self {
+            return Some(&expire.repository);
+        }
+        self.grows().or_else(|| self.deletes())
+    }
+
+    /// The repository in which somebody deletes what they have named.
+    pub(crate) fn deletes(&self) -> Option<&RepositoryName> {
+        let (Self::UnlinkBlob { repository, .. }
+        | Self::DeleteManifest { repository, .. }
+        | Self::DeleteTag { repository, .. }
+        | Self::DeleteRepository { repository, .. }) = self
+        else {
+            return None;
+        };
+        Some(repository)
+    }
+
     /// The repository whose usage may increase.
     pub(crate) fn grows(&self) -> Option<&RepositoryName> {
         match self {

@@ -206,8 +206,9 @@ impl Registry {
             && self.parents(repository, manifest, 1).await?.is_empty()
         {
             let author = Stamp::of_collector(OffsetDateTime::now_utc()).author;
+            crate::premises::limit_deletions(repository, self.attached_tags(repository, *manifest).await?);
             match self.delete_manifest(repository, manifest, author).await {
-                Ok(_) | Err(Error::ManifestUnknown(_)) => {}
+                Ok(_) | Err(Error::ManifestUnknown(_) | Error::Unchecked(_)) => {}
                 Err(error) => return Err(error),
             }
         }

@@ -220,8 +220,37 @@ impl Registry {
         self.query(move |catalog| catalog.attached_tags(&repository, &manifest)).await
     }
 
+    /// Frees the space of an index that its plugin has replaced. During a backup, that is left to a collection.
+    pub async fn forget_replaced(&self, repository: &RepositoryName, manifest: Digest) -> Result<(), Error> {
+        if self.is_backup_catching_up().await? {
+            return Ok(());
+        }
+        self.forget_blobs_of(repository, &[manifest]).await.map(drop)
+    }
+
     /// Gives up deleted manifests with what went with them, and removes their blobs from the store at once.
     pub async fn forget(&self, repository: &RepositoryName, manifests: &[Digest]) -> Result<Keepers, Error> {
+        let blobs = self.forget_blobs_of(repository, manifests).await?;
+        let manifests = manifests.to_vec();
+        let finding = self.query(move |catalog| {
+            let mut keepers = Keepers::default();
+            for manifest in &manifests {
+                keepers.of_manifests.extend(catalog.keepers(manifest)?);
+            }
+            for blob in &blobs {
+                keepers.of_blobs.extend(catalog.keepers(blob)?);
+            }
+            Ok(keepers)
+        });
+        finding.await
+    }
+
+    /// Returns the blobs that the manifests referenced.
+    async fn forget_blobs_of(
+        &self,
+        repository: &RepositoryName,
+        manifests: &[Digest],
+    ) -> Result<BTreeSet<Digest>, Error> {
         let mut blobs = BTreeSet::new();
         for manifests in manifests.chunks(room::SLICE) {
             let change = DeletedChange::Forget {
@@ -238,18 +267,7 @@ impl Registry {
             let horizon = Horizon::of_forgotten(OffsetDateTime::now_utc() + Duration::HOUR);
             self.remove_blobs(forgotten, horizon).await?;
         }
-        let manifests = manifests.to_vec();
-        let finding = self.query(move |catalog| {
-            let mut keepers = Keepers::default();
-            for manifest in &manifests {
-                keepers.of_manifests.extend(catalog.keepers(manifest)?);
-            }
-            for blob in &blobs {
-                keepers.of_blobs.extend(catalog.keepers(blob)?);
-            }
-            Ok(keepers)
-        });
-        finding.await
+        Ok(blobs)
     }
 }
 

@@ -50,6 +50,17 @@ pub enum Error {
     /// The tag points at another manifest, and the author may not move it.
     #[error("tag {0} names another manifest and may not be moved")]
     TagKept(Tag),
+    /// The change would move or delete an immutable tag, or take a part of its image.
+    #[error("{0}")]
+    Immutable(String),
+    /// See [`crate::premises::limit_deletions`].
+    #[error("the repository keeps getting tags that the deletion would affect: try again")]
+    Unchecked(Vec<Tag>),
+    #[error("{0} has become a snapshot, and does not change")]
+    Snapshot(String),
+    /// The request must not create the repository.
+    #[error("{0} has been deleted")]
+    Deleted(String),
     /// A released name keeps its digest, whoever asks.
     #[error("{0}")]
     NameTaken(Box<NameTaken>),

@@ -1,14 +1,17 @@
-//! Says which tags of images neither move nor go. Pure.
+//! Says which tags of images neither move nor go.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use gossamer_guards::Scope;
 use gossamer_oci::attachments::named_after;
 use gossamer_oci::{RepositoryName, Tag};
+use gossamer_settings::images::Layout;
 use gossamer_wildcard::Syntax;
 use rpds::RedBlackTreeMapSync;
 
 use crate::quota::teams::TeamShares;
+use crate::{Error, Registry};
 
 /// The patterns of tags, by the name of a repository, a pattern of repositories, or `team:NAME`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,6 +24,40 @@ pub struct ImmutableRules {
 /// The patterns that hold in one repository, each after the name whose setting it is.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ImmutableTags(Vec<(String, String)>);
+
+/// What a change would do to a tag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Harm {
+    Moved,
+    Deleted,
+    DeletedWithSubject,
+    Incomplete,
+}
+
+/// The rules that hold now, which the catalog's writer shares.
+#[derive(Debug, Default)]
+pub(crate) struct Protection(RwLock<(Arc<ImmutableRules>, Arc<Layout>)>);
+
+impl Registry {
+    /// From now on, no change harms these tags. The layout says which repositories are those of caches.
+    pub fn protect_tags(&self, rules: Arc<ImmutableRules>, layout: Arc<Layout>) {
+        *self.inner.catalog.protection().0.write().unwrap_or_else(PoisonError::into_inner) = (rules, layout);
+    }
+
+    pub fn immutable_tags(&self, repository: &RepositoryName) -> ImmutableTags {
+        self.inner.catalog.protection().of(repository, &self.team_shares())
+    }
+}
+
+impl Protection {
+    pub(crate) fn of(&self, repository: &RepositoryName, teams: &TeamShares) -> ImmutableTags {
+        let (rules, layout) = &*self.0.read().unwrap_or_else(PoisonError::into_inner);
+        if rules.is_empty() || layout.is_in_cache(repository.as_str()) {
+            return ImmutableTags::default();
+        }
+        rules.of(repository, teams)
+    }
+}
 
 impl ImmutableRules {
     /// Replaces the patterns of one repository, pattern or team.
@@ -68,12 +105,28 @@ impl ImmutableTags {
     }
 
     /// The entry that makes the tag immutable. cosign moves its tags with each signature, so they never are.
-    pub fn rule_for(&self, tag: &Tag) -> Option<&(String, String)> {
+    fn rule_for(&self, tag: &Tag) -> Option<&(String, String)> {
         let matching = self.0.iter().find(|(_, pattern)| Syntax::Shell.matches(pattern, tag.as_str()));
         matching.filter(|_| named_after(tag).is_none())
     }
 
     pub fn has(&self, tag: &Tag) -> bool {
         self.rule_for(tag).is_some()
+    }
+
+    /// # Errors
+    /// [`Error::Immutable`].
+    pub fn require_mutable(&self, repository: &RepositoryName, tag: &Tag, harm: Harm) -> Result<(), Error> {
+        let Some((holder, pattern)) = self.rule_for(tag) else { return Ok(()) };
+        let change = match harm {
+            Harm::Moved => "name another image",
+            Harm::Deleted => "be deleted",
+            Harm::DeletedWithSubject => "go with the image to which it is attached",
+            Harm::Incomplete => "lose a part",
+        };
+        Err(Error::Immutable(format!(
+            "the tag {repository}:{tag} is immutable, so it cannot {change}: {} has --immutable '{pattern}'",
+            Scope::of(holder)
+        )))
     }
 }

@@ -28,6 +28,7 @@ mod manifests;
 mod model;
 mod outage;
 mod page;
+pub mod premises;
 mod probe;
 mod quota;
 pub mod records;

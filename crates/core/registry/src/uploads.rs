@@ -57,6 +57,14 @@ impl Registry {
         Ok(upload)
     }
 
+    /// Fails if a quota has no room for a single byte. A client that streams a blob reads no answer until it has sent all.
+    ///
+    /// # Errors
+    /// [`Error::QuotaExceeded`].
+    pub async fn require_room(&self, repository: &RepositoryName) -> Result<(), Error> {
+        self.room((repository, None), 0, Some(&(0..1))).await.map(drop)
+    }
+
     /// Appends `body` completely or not at all. `span` is the position that the client states (`Content-Range`, end
     /// exclusive); without it, the bytes are appended at the end. Returns the new length, which is durable.
     ///

@@ -130,7 +130,7 @@ impl From<io::Error> for Error {
 
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
-        Self::new(error.status().as_u16(), error.reason()).with_code(error.code())
+        Self::new(error.status().as_u16(), error.reason_for_user()).with_code(error.code())
     }
 }
 

@@ -248,6 +248,12 @@ impl Proxy {
         Ok(move |file: &File| patterns.iter().any(|pattern| host.is_named(pattern, file)))
     }
 
+    /// Takes those files out of a clean-up's `surplus` that the upstream does not serve now.
+    pub async fn without_last_copies(&self, repository: &str, surplus: Vec<Item>) -> Result<Vec<Item>> {
+        let Ok(repository) = self.0.repository(repository) else { return Ok(surplus) };
+        self.0.without_last_copies(&repository, surplus).await
+    }
+
     /// The fetched plain files that a clean-up may delete. Those that change are indexes, and stay for an outage.
     pub async fn fetched_items(&self, repository: &str) -> Result<Vec<Item>> {
         let Ok(repository) = self.0.repository(repository) else { return Ok(Vec::new()) };

@@ -108,6 +108,14 @@ impl Hosted for Packages {
         }))
     }
 
+    async fn without_last_copies(
+        &self,
+        repository: &Repository,
+        surplus: Vec<Item>,
+    ) -> Result<Vec<Item>, ApiError> {
+        self.0.without_last_copies(repository, surplus).await.map_err(in_api)
+    }
+
     async fn versions(&self, repository: &Repository, newest: &mut Newest<usize>) -> Result<(), ApiError> {
         self.0.count_fetched(repository, newest).await.map_err(in_api)?;
         self.0.count_versions(repository, newest).await.map_err(in_api)

@@ -16,6 +16,7 @@ mod files;
 mod guards;
 mod imports;
 mod indexes;
+mod last_copies;
 mod listings;
 mod migrations;
 mod misses;

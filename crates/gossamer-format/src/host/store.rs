@@ -152,7 +152,7 @@ impl Shared {
     pub(super) async fn stage(&self, part: &RepositoryName, file: File, content: Bytes) -> Result<PutFile> {
         let put = row::put(&row::of_content(file, &content))?;
         if !content.is_empty() {
-            self.as_plugin.push_blob(part, content.into()).await?;
+            self.as_plugin.if_exists().push_blob(part, content.into()).await?;
         }
         Ok(put)
     }

@@ -262,7 +262,7 @@ impl Shared {
             if present.insert(put.digest)
                 && (!known.contains(&put.digest) || self.is_lost(part, &put.digest).await)
             {
-                self.as_plugin.push_blob(part, document.content.clone().into()).await?;
+                self.as_plugin.if_exists().push_blob(part, document.content.clone().into()).await?;
             }
             commit.changes.push(put.into());
         }
@@ -275,7 +275,7 @@ impl Shared {
             commit.changes.push(row.delete()?.into());
         }
         commit.package_revisions.insert(package.parse().map_err(Error::internal)?, stored.revision);
-        match self.as_plugin.commit_files(part, &commit).await {
+        match self.as_plugin.if_exists().commit_files(part, &commit).await {
             Err(error) if error.unmet().is_some() => Ok(false),
             result => Ok(result.map(|_| true)?),
         }

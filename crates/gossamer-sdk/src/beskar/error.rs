@@ -138,12 +138,16 @@ impl From<ClientError> for ApiError {
     fn from(error: ClientError) -> Self {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::InvalidArgument(error.to_string()),
-            StatusCode::CONFLICT => Self::Aborted(error.reason()),
+            StatusCode::CONFLICT => Self::Aborted(error.reason_for_user()),
             // The core itself tells the user of a missing right or a refused admission.
             StatusCode::FORBIDDEN if error.code() == Code::Quota => Self::ResourceExhausted(error),
             StatusCode::FORBIDDEN => Self::PermissionDenied,
             StatusCode::INSUFFICIENT_STORAGE => Self::ResourceExhausted(error),
-            StatusCode::SERVICE_UNAVAILABLE if error.unmet().is_some() => Self::Busy(error.reason()),
+            StatusCode::SERVICE_UNAVAILABLE
+                if matches!(error, ClientError::Conflict { .. }) || error.unmet().is_some() =>
+            {
+                Self::Busy(error.reason())
+            }
             StatusCode::SERVICE_UNAVAILABLE => Self::Unavailable(error),
             _ => Self::internal(error),
         }

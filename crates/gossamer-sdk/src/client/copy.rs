@@ -162,7 +162,9 @@ impl RegistryClient {
         let step = Step::mount(to, blob, Some(from.as_str()));
         let answer = self.ask(&|| request_for(&step).header(CONTENT_LENGTH, 0).body(Body::empty())).await?;
         if answer.status() == StatusCode::ACCEPTED {
-            return Err(ClientError::Conflict { message: format!("{from} no longer has {blob}") });
+            return Err(ClientError::Conflict {
+                message: format!("{from} has changed during the copy, and no longer has {blob}"),
+            });
         }
         expect(answer, step.success).await.map(drop)
     }

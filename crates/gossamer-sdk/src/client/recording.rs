@@ -19,10 +19,7 @@ struct Recording {
 
 impl RegistryClient {
     pub(crate) fn recording(self, seen: Unsaved) -> Self {
-        Self {
-            transport: Arc::new(Recording { transport: self.transport, seen }),
-            is_for_user: self.is_for_user,
-        }
+        Self { transport: Arc::new(Recording { transport: self.transport, seen }), ..self }
     }
 }
 

@@ -229,7 +229,7 @@ impl<H: Hosted> AnyHosted for H {
                     ages.insert(part.clone(), registry.ages(&part).await?);
                 }
             }
-            Ok(newest.surplus_at(&ages))
+            self.without_last_copies(&repository, newest.surplus_at(&ages)).await
         })
     }
 }

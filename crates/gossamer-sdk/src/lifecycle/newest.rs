@@ -14,6 +14,22 @@ pub struct Item {
     pub manifest: Digest,
 }
 
+/// Tells users a fetched file from an own one of that name.
+const FETCHED: &str = " (fetched)";
+
+impl Item {
+    #[doc(hidden)]
+    pub fn fetched(name: &str, part: RepositoryName, manifest: Digest) -> Self {
+        Self { name: format!("{name}{FETCHED}"), part, manifest }
+    }
+
+    /// The file's name at the upstream, if it was [fetched](Self::fetched).
+    #[doc(hidden)]
+    pub fn fetched_name(&self) -> Option<&str> {
+        self.name.strip_suffix(FETCHED)
+    }
+}
+
 /// The newest versions of each group, such as a package, and the files of all others.
 #[derive(Debug)]
 pub struct Newest<V> {

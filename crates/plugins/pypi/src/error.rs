@@ -98,6 +98,8 @@ impl From<ClientError> for ApiError {
     fn from(error: ClientError) -> Self {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::Invalid(error.to_string()),
+            // twine may take a 409 to mean that the file is there.
+            StatusCode::CONFLICT if error.lacks_content() => Self::Invalid(error.reason_for_user()),
             StatusCode::CONFLICT => Self::Conflict(error.reason()),
             StatusCode::FORBIDDEN => Self::Proxy(error.into()),
             StatusCode::INSUFFICIENT_STORAGE => Self::Full(error),

@@ -139,17 +139,13 @@ impl Hosted for Projects {
             .map_err(in_api)
     }
 
-    async fn settle(&self, repository: &Repository, parts: &[RepositoryName]) -> Result<(), ApiError> {
+    async fn settle(&self, _: &Repository, parts: &[RepositoryName]) -> Result<(), ApiError> {
         for place in parts.iter().filter_map(Place::of).collect::<Vec<_>>() {
             let refreshed = self.index.refresh(&place, &Changed::Everything).await;
             if let Err(IndexError::Client(error)) = refreshed {
                 return Err(error.into());
             }
             refreshed.map_err(ApiError::internal)?;
-        }
-        // A snapshot that was made has its mark, and so keeps all its pages.
-        if parts.iter().any(|part| part.as_str().ends_with("/gossamer.snapshot")) {
-            self.index.delete_late_pages(&self.context, repository, parts).await?;
         }
         Ok(())
     }
@@ -176,6 +172,14 @@ impl Hosted for Projects {
         items: &'a [Item],
     ) -> Option<BoxFuture<'a, Result<(), ApiError>>> {
         Some(self.retire_all(repository, items).boxed())
+    }
+
+    async fn without_last_copies(
+        &self,
+        repository: &Repository,
+        surplus: Vec<Item>,
+    ) -> Result<Vec<Item>, ApiError> {
+        self.upstreams.proxy.without_last_copies(repository.as_str(), surplus).await.map_err(in_api)
     }
 
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Version>) -> Result<(), ApiError> {
@@ -247,8 +251,9 @@ fn add(
         Entry { package: part.to_string(), ..entry(newest.rule(), place, &name, &version, is_yanked) };
     entry.is_protected |= is_fetched
         && is_irreplaceable(&gossamer_format::File::new(&name, place.project.as_str(), version.to_string()));
-    let name = if is_fetched { format!("{name} (fetched)") } else { name };
-    newest.add_entry(entry, version, Item { name, part: part.clone(), manifest: tagged.digest });
+    let (part, manifest) = (part.clone(), tagged.digest);
+    let item = if is_fetched { Item::fetched(&name, part, manifest) } else { Item { name, part, manifest } };
+    newest.add_entry(entry, version, item);
 }
 
 fn entry(rule: &KeepRule, place: &Place, name: &str, version: &Version, is_yanked: bool) -> Entry {

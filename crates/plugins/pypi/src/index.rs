@@ -3,7 +3,6 @@
 //! The pages are the only state, and they are in the registry. A writer states which version of the page it has read,
 //! so that no instance overwrites another's changes.
 
-mod late;
 mod root;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +22,7 @@ use tracing::{debug, warn};
 
 use crate::deleted::{self, Record};
 use crate::file::File;
+use crate::filename;
 use crate::keyed_state::KeyedState;
 use crate::names::Place;
 use crate::page::{Entry, PAGE_BYTES_MAX, ProjectPage};
@@ -36,8 +36,12 @@ const PAGE_TAG: &str = "simple";
 /// writing a page creates no event.
 const PAGE_CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.page.v1.config+json";
 
-/// The page that this one replaced. It makes every page unique, so that the previous one can be deleted for good.
+/// The pages that came before this one, the latest first. They make every page unique, so that it can be deleted for good.
 const PREVIOUS: &str = "vnd.gossamer.pypi.previous";
+
+/// The replaced pages that stay in the store for the requests that have just found them. Each has all files of its
+/// project, so keeping all until a collection would take space by the square of their number.
+const PREVIOUS_MAX: usize = 8;
 
 /// The versions that have left a project's page, the latest first. If the project is merged, no upstream replaces them.
 const DELETED: &str = "vnd.gossamer.pypi.deleted";
@@ -65,6 +69,8 @@ pub(crate) struct Index {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Changed {
     Files(BTreeSet<Tag>),
+    /// This file, and perhaps others whose events will follow, as after an undo. One page then has them all.
+    AtLeast(Tag),
     Everything,
     /// This version, or each, no longer counts as deleted.
     Forgotten(Option<Version>),
@@ -91,7 +97,7 @@ type Read<T> = Option<(Digest, Option<T>)>;
 impl Index {
     pub(crate) fn new(registry: RegistryClient) -> Self {
         Self {
-            registry: registry.as_plugin(),
+            registry: registry.as_plugin().if_exists(),
             for_user: registry,
             projects: KeyedState::default(),
             roots: KeyedState::default(),
@@ -178,7 +184,11 @@ impl Index {
                 (Some((_, Some(page))), Changed::Files(tags)) => {
                     page.with(&place.project, self.entries(place, tags.clone()).await?)
                 }
-                (_, Changed::Files(_) | Changed::Everything | Changed::Forgotten(_)) => {
+                (Some((_, Some(page))), Changed::AtLeast(tag)) => self.caught_up(place, page, tag).await?,
+                (
+                    _,
+                    Changed::Files(_) | Changed::AtLeast(_) | Changed::Everything | Changed::Forgotten(_),
+                ) => {
                     let tags = self.registry.tags(place.registry()).await?;
                     let files = tags.into_iter().filter(|tag| *tag != PAGE_TAG);
                     let entries = self.entries(place, files).await?;
@@ -200,6 +210,24 @@ impl Index {
             }
         }
         Err(IndexError::Busy)
+    }
+
+    /// If the page is behind for this tag, it also gets the other files that have come or gone.
+    async fn caught_up(
+        &self,
+        place: &Place,
+        page: &ProjectPage,
+        tag: &Tag,
+    ) -> Result<ProjectPage, ClientError> {
+        let updated = page.with(&place.project, self.entries(place, [tag.clone()]).await?);
+        if updated == *page {
+            return Ok(updated);
+        }
+        let listed: BTreeSet<_> =
+            updated.files().iter().filter_map(|entry| filename::tag(&entry.filename)).collect();
+        let mut stored = BTreeSet::from_iter(self.registry.tags(place.registry()).await?);
+        stored.retain(|tag| *tag != PAGE_TAG);
+        Ok(updated.with(&place.project, self.entries(place, &listed ^ &stored).await?))
     }
 
     /// The files at these tags.
@@ -272,15 +300,21 @@ impl Index {
         let mut image = Image {
             config_media_type: PAGE_CONFIG_TYPE.parse()?,
             layers: vec![json, html],
-            annotations: previous.iter().map(|page| (PREVIOUS.to_owned(), page.to_string())).collect(),
+            annotations: BTreeMap::new(),
         };
+        let mut earlier = self.back_from(repository, previous).await?;
+        let oldest = earlier.split_off(PREVIOUS_MAX.min(earlier.len()));
+        if !earlier.is_empty() {
+            image =
+                image.annotated(PREVIOUS, Vec::from_iter(earlier.iter().map(Digest::to_string)).join(" "));
+        }
         if !deleted.is_empty() {
             image = image.annotated(DELETED, deleted.join(" "));
         }
         let present = previous.map_or(Precondition::Nothing, Precondition::Only);
         match without_quota(self.registry.put_image(repository, &page_tag()?, &image, present)).await {
             Ok(tagged) => {
-                self.remove(repository, previous).await;
+                self.remove(repository, previous, &oldest).await;
                 Ok(Some(tagged.manifest))
             }
             Err(ClientError::Conflict { .. }) => Ok(None),
@@ -300,11 +334,32 @@ impl Index {
         Ok(Descriptor { media_type: kind.parse()?, digest, size, artifact_type: None, annotations })
     }
 
-    /// Deletes a page that has been replaced. If that fails, its removal is left to the registry's own rules.
-    async fn remove(&self, repository: &RepositoryName, previous: Option<Digest>) {
-        if let Some(previous) = previous
-            && let Err(error) = self.registry.delete_manifest(repository, &previous).await
-        {
+    /// This page and those that it names as previous.
+    async fn back_from(
+        &self,
+        repository: &RepositoryName,
+        page: Option<Digest>,
+    ) -> Result<Vec<Digest>, ClientError> {
+        let Some(page) = page else { return Ok(Vec::new()) };
+        let found = self.registry.manifest(repository, &page.into()).await?;
+        let named =
+            found.and_then(|(_, manifest)| manifest.annotations().get(PREVIOUS).cloned()).unwrap_or_default();
+        let earlier = named.split(' ').filter_map(|digest| digest.parse().ok());
+        Ok([page].into_iter().chain(earlier.take(PREVIOUS_MAX)).collect())
+    }
+
+    /// Deletes a page that has been replaced, and frees the space of the `oldest`. A collection does what fails here.
+    async fn remove(&self, repository: &RepositoryName, previous: Option<Digest>, oldest: &[Digest]) {
+        let removing = async {
+            if let Some(previous) = previous {
+                self.registry.delete_manifest(repository, &previous).await?;
+            }
+            for page in oldest {
+                self.registry.forget_replaced(repository, page).await?;
+            }
+            Ok::<_, ClientError>(())
+        };
+        if let Err(error) = removing.await {
             debug!(%repository, %error, "A replaced page stays in the registry");
         }
     }

@@ -201,18 +201,20 @@ async fn delete_repository(
     Parameters(named, _): Parameters<Named>,
 ) -> Result<Answer, ApiError> {
     let repository: Repository = named.repository.parse()?;
-    let parts = existing_parts(&plugin, &repository).await?;
+    existing_parts(&plugin, &repository).await?;
     if is_snapshot(&plugin.context, &repository).await? {
         return Err(ApiError::Aborted(format!(
             "{repository} is a snapshot: use `gossamer repo delete-snapshot`"
         )));
     }
     plugin.upstreams.proxy.require_no_member(repository.as_str()).await.map_err(in_api)?;
-    // First, or the list would be written again, and the deleted projects looked up at the upstream.
-    plugin.context.registry.delete_repository(repository.content()).await?;
-    plugin.upstreams.proxy.settings_changed(repository.as_str());
-    delete_parts(&plugin.context, &repository).await?;
-    plugin.index.delete_late_pages(&plugin.context, &repository, &parts).await?;
+    let deleting = async {
+        // The part with the settings goes first, or the deleted projects would be looked up at the upstream.
+        plugin.context.registry.delete_repository(repository.content()).await?;
+        plugin.upstreams.proxy.settings_changed(repository.as_str());
+        delete_parts(&plugin.context, &repository).await
+    };
+    plugin.index.holding_list(&repository, deleting).await?;
     Ok(Answer(json!({})))
 }
 

@@ -1,6 +1,5 @@
 //! The plugin: what it declares and how its parts fit together.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Router;
@@ -13,7 +12,8 @@ use tokio::sync::Semaphore;
 use crate::file::{CONFIG_TYPE, File};
 use crate::hosted::Projects;
 use crate::index::{Changed, Index};
-use crate::names::Place;
+use crate::keyed_state::KeyedState;
+use crate::names::{Place, Repository};
 use crate::state::Pypi;
 use crate::upstream::Upstreams;
 use crate::{api, management};
@@ -42,7 +42,14 @@ impl Plugin for Pypi {
             upstreams: Arc::clone(&upstreams),
         };
         let lifecycle = Lifecycle::start(&context, projects);
-        Ok(Self { context, index, lifecycle, uploads: Semaphore::new(UPLOADS_MAX), upstreams })
+        Ok(Self {
+            context,
+            index,
+            lifecycle,
+            uploads: Semaphore::new(UPLOADS_MAX),
+            publishing: KeyedState::default(),
+            upstreams,
+        })
     }
 
     fn router(self: Arc<Self>) -> Router {
@@ -71,20 +78,29 @@ impl Plugin for Pypi {
         if let (Some(place), Some(changed)) = (Place::of(&event.repository), changed(event)) {
             self.index.refresh(&place, &changed).await.map_err(|error| Retry::later(Chain(&error)))?;
         }
+        if let Some(repository) = with_deleted_list(event) {
+            self.index.restore_list(&repository).await.map_err(|error| Retry::later(Chain(&error)))?;
+        }
         Ok(self.lifecycle.after(event, Effect::none()))
     }
 }
 
+/// The repository whose list of projects the event has deleted.
+fn with_deleted_list(event: &Event) -> Option<Repository> {
+    let repository: Repository = event.repository.as_str().rsplit_once('/')?.0.parse().ok()?;
+    (event.action == Action::RepositoryDelete && *repository.content() == event.repository)
+        .then_some(repository)
+}
+
 /// What an event may have changed on a project's page.
 fn changed(event: &Event) -> Option<Changed> {
-    let one = |tag| Changed::Files(BTreeSet::from([tag]));
     match (event.action, &event.tag) {
         (Action::ManifestPut | Action::TagPut | Action::TagDelete | Action::ManifestDelete, Some(tag)) => {
-            Some(one(tag.clone()))
+            Some(Changed::AtLeast(tag.clone()))
         }
         (Action::ManifestDelete, None) => {
             let file = File::read(&manifest_of(event).ok()?).ok()?;
-            file.name.tag().map(one)
+            file.name.tag().map(Changed::AtLeast)
         }
         (Action::RepositoryDelete, _) => Some(Changed::Everything),
         (Action::ManifestPut | Action::TagPut | Action::TagDelete, None) => None, // not a file until it has a tag

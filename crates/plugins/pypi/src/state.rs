@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use gossamer_sdk::Context;
 use gossamer_sdk::lifecycle::Lifecycle;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 
 use crate::hosted::Projects;
 use crate::index::Index;
+use crate::keyed_state::KeyedState;
 use crate::upstream::Upstreams;
 
 /// The pypi plugin.
@@ -17,5 +18,7 @@ pub struct Pypi {
     pub(crate) index: Arc<Index>,
     pub(crate) lifecycle: Arc<Lifecycle<Projects>>,
     pub(crate) uploads: Semaphore,
+    /// By project. All uploads of a repository come to its owner.
+    pub(crate) publishing: KeyedState<Mutex<()>>,
     pub(crate) upstreams: Arc<Upstreams>,
 }

@@ -73,8 +73,11 @@ impl Pypi {
         // A file that exists is stored again, since the registry notices a loss only when it reads.
         match (storing.await, present) {
             (Ok(file), None) => {
-                // A file of this name may have come and gone while this one was being stored.
+                // Other files may have come and gone while this one was being stored.
+                let lock = self.publishing.of(place.registry().as_str());
+                let _guard = lock.lock().await;
                 self.require_unused(&place, &file.name, &file.content).await?;
+                self.require_one_spelling(&place, &file.name, &file.content).await?;
                 self.publish(&place, &file).await?;
                 info!(%place, file = %file.name, size, "Uploaded");
             }

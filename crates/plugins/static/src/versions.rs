@@ -45,6 +45,14 @@ impl Hosted for Versions {
         &["pre_releases"]
     }
 
+    async fn without_last_copies(
+        &self,
+        repository: &Repository,
+        surplus: Vec<Item>,
+    ) -> Result<Vec<Item>, ApiError> {
+        self.proxy.without_last_copies(repository.as_str(), surplus).await.map_err(in_api)
+    }
+
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Vec<u64>>) -> Result<(), ApiError> {
         self.add_fetched(repository, newest).await?;
         if !newest.rule().covers(Origin::Own) {
@@ -87,7 +95,7 @@ impl Versions {
             entry.is_protected = is_protected(newest, &entry, &item.name);
             // A package of its own, so that it neither keeps an own file of that version, nor is kept by one.
             entry.package.push_str(" (fetched)");
-            let item = Item { name: format!("{} (fetched)", item.name), ..item };
+            let item = Item::fetched(&item.name, item.part, item.manifest);
             newest.add_entry(entry, found.map(|(_, numbers)| numbers).unwrap_or_default(), item);
         }
         Ok(())

@@ -11,6 +11,9 @@ pub const CLEAN_UP_HEADER: &str = "gossamer-clean-up";
 /// Marks the writes of a plugin that add no content, such as indexes, settings and yanks. No quota refuses them.
 pub const NO_CONTENT_HEADER: &str = "gossamer-no-content";
 
+/// Marks the writes that must not create their repository, such as an index that is written while that is deleted.
+pub const IF_EXISTS_HEADER: &str = "gossamer-if-exists";
+
 /// On the push of an image, the time at which it was first pushed elsewhere, as in RFC 3339. A pull of a tag that has this
 /// header is answered with the tag's time in it.
 pub const PUSHED_HEADER: &str = "gossamer-pushed";

@@ -24,6 +24,7 @@ async fn store(fixture: &Fixture, user: &str, tag: &str, content: &[u8], facts: 
         method: "PUT".into(),
         path: "/".into(),
         adds_no_content: false,
+        premises: Default::default(),
     };
     Requester::scope(Some(requester), fixture.registry.put_sparse_manifest(put)).await.unwrap();
 }

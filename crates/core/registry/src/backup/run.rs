@@ -9,6 +9,7 @@ use gossamer_oci::Digest;
 use tracing::warn;
 
 use super::catalog_copy::{attachments, registry_id};
+use super::record::{self, Moment};
 use super::{Attachments, BackupError, BackupReport, CatalogCopy, Directory, PruneReport, Target, failing};
 use super::{SavedKeys, SavedSecrets};
 use crate::catalog::rows;
@@ -84,7 +85,7 @@ impl Target {
         };
         if report.damaged.is_empty()
             && matches!(report.keys, SavedKeys::Plain | SavedKeys::Encrypted)
-            && let Err(error) = super::record::write(config)
+            && let Err(error) = record::write(config, Moment::Ended)
         {
             warn!(
                 error = describe(&error),
@@ -145,6 +146,12 @@ impl Run<'_> {
                 });
             }
             suspects = lacking;
+            if let Err(error) = record::write(self.config, Moment::CatchesUp) {
+                warn!(
+                    error = describe(&error),
+                    "Cannot ask the cores to keep replaced indexes for this backup"
+                );
+            }
         }
         Err(BackupError::Collecting)
     }

@@ -5,6 +5,7 @@ use gossamer_events::Sequence;
 use super::history::{HistoryOf, HistoryRow};
 use super::resources::{ResourceRow, ResourceUpdate, ResourcesVersion};
 use crate::Error;
+use crate::immutable::Protection;
 use crate::quota::{Limit, Usage, UsageRow};
 
 pub(crate) trait ManagementCatalog {
@@ -21,6 +22,9 @@ pub(crate) trait ManagementCatalog {
     fn history_cursor(&self) -> Result<Option<Sequence>, Error>;
 
     fn history_rows(&self, of: &HistoryOf, before: u64, limit: usize) -> Result<Vec<HistoryRow>, Error>;
+
+    /// The immutable tags, which each change respects.
+    fn protection(&self) -> &Protection;
 
     /// What counts against the limit.
     fn limited_usage(&self, limit: &Limit) -> Result<Usage, Error>;

@@ -24,6 +24,7 @@ use super::{
 };
 use crate::audit::Requester;
 use crate::config::SharedCatalog;
+use crate::immutable::Protection;
 use crate::index::Index;
 use crate::model::{TaggedManifest, UploadId};
 use crate::quota::{Quotas, Usage};
@@ -56,6 +57,7 @@ pub(crate) struct SqlCatalog {
     readers: Arc<Readers>,
     log: LogId,
     continuity: Continuity,
+    protection: Arc<Protection>,
     head: watch::Receiver<Sequence>,
 }
 
@@ -105,9 +107,10 @@ impl SqlCatalog {
         let head = writer.head.subscribe();
         listen(writer.head.clone());
         let continuity = writer.continuity.clone();
+        let protection = Arc::clone(&writer.protection);
         let (messages, queue) = mpsc::channel(QUEUE_MAX);
         let thread = thread::Builder::new().name("catalog".into()).spawn(move || writer.run(queue))?;
-        Ok(Self { messages, writer: Mutex::new(Some(thread)), readers, log, continuity, head })
+        Ok(Self { messages, writer: Mutex::new(Some(thread)), readers, log, continuity, protection, head })
     }
 
     /// Lets the writer finish the accepted changes, and returns its totals; `None` if it was already stopped.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
-use gossamer_registry::immutable::ImmutableRules;
 use gossamer_server_gateway::gateway::input;
 use gossamer_server_gateway::listeners::proxies::{Hop, PublicUrl};
 use gossamer_server_resources::resources::Resources;
@@ -21,7 +20,6 @@ pub struct FurtherPort(pub u16);
 #[derive(Clone)]
 pub(super) struct Images {
     pub(super) layout: Arc<Layout>,
-    pub(super) immutable: Arc<ImmutableRules>,
 }
 
 /// In the extensions of a request to `/v2` or `/token` at a host at which names lack this.
@@ -30,10 +28,8 @@ pub(super) struct Prefix(pub(super) String);
 
 impl Images {
     pub(super) fn of(resources: &Resources) -> Option<Self> {
-        let in_force = resources.in_force();
-        let images = Self { layout: in_force.layout(), immutable: in_force.immutable() };
-        (images.layout.has_groups() || images.layout.has_hosts() || !images.immutable.is_empty())
-            .then_some(images)
+        let layout = resources.in_force().layout();
+        (layout.has_groups() || layout.has_hosts()).then_some(Self { layout })
     }
 
     /// Adds itself to the request, and the prefix if that comes from a client.

@@ -60,6 +60,9 @@ pub(super) fn requester(request: &Request, delegation: Option<&Delegation>) -> O
         path: request.uri().path().to_owned(),
         adds_no_content: matches!(principal, Principal::Plugin(_))
             && request.headers().contains_key(gossamer_registry::clean_up::calls::NO_CONTENT_HEADER),
+        premises: gossamer_registry::premises::Premises::new(
+            request.headers().contains_key(gossamer_registry::clean_up::calls::IF_EXISTS_HEADER),
+        ),
     })
 }
 

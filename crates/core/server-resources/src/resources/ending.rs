@@ -67,7 +67,11 @@ impl Resources {
             Err(error) => matches!(
                 error,
                 Error::Registry(
-                    gossamer_registry::Error::NameUnknown(_) | gossamer_registry::Error::Fenced { .. }
+                    gossamer_registry::Error::NameUnknown(_)
+                        | gossamer_registry::Error::Fenced { .. }
+                        | gossamer_registry::Error::Immutable(_)
+                        | gossamer_registry::Error::Unchecked(_)
+                        | gossamer_registry::Error::Snapshot(_)
                 )
             ),
         };

@@ -158,5 +158,6 @@ fn adopt(access: &Access, registry: &Registry, present: &State, found: Found) ->
     if layout {
         state.layout = Arc::new(state.image_layout());
     }
+    registry.protect_tags(Arc::clone(&state.immutable), Arc::clone(&state.layout));
     Ok(state)
 }

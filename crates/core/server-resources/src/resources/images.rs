@@ -1,6 +1,6 @@
 //! Groups, hosts and immutable tags of images: what is in force, and who may change which.
 
-use gossamer_guards::{Reach, Scope};
+use gossamer_guards::{Reach, Scope, names_repository};
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::api;
 use gossamer_settings::images::{ImageSettings, Layout, NOTES};
@@ -79,6 +79,20 @@ pub(super) fn check(wanted: &api::RepositoryResource) -> Result<ImageSettings, E
     Ok(settings)
 }
 
+/// What the pattern would also cover if one `**` could stand for no part at all.
+fn without_a_double_star(pattern: &str) -> Vec<String> {
+    let parts: Vec<_> = pattern.split('/').collect();
+    let mut all = Vec::new();
+    for (position, part) in parts.iter().enumerate() {
+        if *part == "**" && parts.len() > 1 {
+            let mut rest = parts.clone();
+            rest.remove(position);
+            all.push(rest.join("/"));
+        }
+    }
+    all
+}
+
 impl Resources {
     /// Checks what depends on the stored images and on rights elsewhere. Returns what the caller should know.
     pub(super) async fn plan_images(
@@ -109,16 +123,36 @@ impl Resources {
                 notes.push(format!("the member {member} has no images below {member}/ yet"));
             }
         }
-        let is_repository = matches!(Scope::of(name), Scope::Repository(_));
-        if is_repository
-            && new.immutable.len() > old.immutable.len()
-            && self.first_image_below(name).await?.is_some()
-        {
+        if new.immutable.len() > old.immutable.len() {
+            notes.extend(self.not_immutable(name).await?);
+        }
+        Ok(notes)
+    }
+
+    /// Names the images that the immutable tags of this name seem to cover, and do not.
+    async fn not_immutable(&self, name: &str) -> Result<Vec<String>, Error> {
+        let mut notes = Vec::new();
+        if matches!(Scope::of(name), Scope::Repository(_)) && self.first_image_below(name).await?.is_some() {
             notes.push(format!(
                 "--immutable holds for {name} alone: for the images below it, name '{name}/**'"
             ));
         }
+        for shorter in without_a_double_star(name) {
+            // For a team's `shop/**`, there usually is no image `shop`.
+            let is_only_prefix =
+                name.strip_suffix("/**") == Some(&shorter) && !self.has_images(&shorter).await?;
+            if !is_only_prefix && !names_repository(name, &shorter) {
+                notes.push(format!(
+                    "in '{name}', ** stands for at least one part of a name: give '{shorter}' its own --immutable"
+                ));
+            }
+        }
         Ok(notes)
+    }
+
+    async fn has_images(&self, name: &str) -> Result<bool, Error> {
+        let Ok(repository) = name.parse() else { return Ok(false) };
+        Ok(!self.registry.digest_rows(repository, String::new()).await?.is_empty())
     }
 
     /// Comes before these changes, or an upstream would get the names that a group has not served yet.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use gossamer_registry::clean_up::KeepRules;
 use gossamer_registry::clean_up::calls::Inherited;
-use gossamer_registry::immutable::ImmutableRules;
 use gossamer_server_api::api;
 use gossamer_settings::Sections;
 use gossamer_settings::calls::Record as PluginRecord;
@@ -73,10 +72,6 @@ impl InForce {
     /// The groups, caches and hosts of images.
     pub fn layout(&self) -> Arc<Layout> {
         Arc::clone(&self.0.layout)
-    }
-
-    pub fn immutable(&self) -> Arc<ImmutableRules> {
-        Arc::clone(&self.0.immutable)
     }
 
     /// The catalog's caches of images.

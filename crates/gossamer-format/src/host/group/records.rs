@@ -228,30 +228,17 @@ impl Group {
 
     /// False if another request has written one of them first.
     pub(super) async fn commit_records(&self, puts: &[PutFile]) -> Result<bool> {
+        // The next group of this name must not get the records of a deleted one.
+        let registry = self.host.as_plugin.if_exists();
         for puts in puts.chunks(Commit::CHANGES_MAX) {
-            if self.is_deleted().await? {
-                break;
-            }
             let mut commit = self.host.commit("index")?;
             commit.changes.extend(puts.iter().cloned().map(Into::into));
-            match without_quota(self.host.as_plugin.commit_files(self.repository.metadata(), &commit)).await {
+            match without_quota(registry.commit_files(self.repository.metadata(), &commit)).await {
                 Err(error) if error.unmet().is_some() => return Ok(false),
                 result => drop(result?),
             }
-            // A deletion takes the settings first, so it either finds these records or is noticed here.
-            // A part with earlier records stays here, since that deletion may still be refused.
-            let part = self.repository.metadata();
-            if self.is_deleted().await? && self.host.as_plugin.tags(part).await?.len() <= puts.len() {
-                self.host.as_plugin.delete_repository(part).await?;
-            }
         }
         Ok(true)
-    }
-
-    /// Whether that has happened since it was read. The next group of its name must not get its records.
-    async fn is_deleted(&self) -> Result<bool> {
-        let record = self.host.as_plugin.record(self.repository.as_str()).await?;
-        Ok(self.settings.revision.is_some() && record.sections.content.is_none())
     }
 }
 

@@ -32,6 +32,23 @@ impl Shared {
         Ok(patterns)
     }
 
+    /// Without an upstream, no client gets the fetched files any longer, so all may go.
+    pub(in crate::host) async fn without_last_copies(
+        self: &Arc<Self>,
+        repository: &Repository,
+        mut surplus: Vec<Item>,
+    ) -> Result<Vec<Item>> {
+        if surplus.iter().all(|item| item.fetched_name().is_none()) {
+            return Ok(surplus);
+        }
+        let settings = Arc::new(self.settings(repository).await?);
+        if let Some(remote) = self.remote(repository, settings).await? {
+            let last_copies = Box::pin(remote.last_copies(&surplus)).await?;
+            surplus.retain(|item| !last_copies.contains(&item.manifest));
+        }
+        Ok(surplus)
+    }
+
     /// Indexes have no version, and stay for an outage.
     pub(super) async fn count_fetched(
         self: &Arc<Self>,
@@ -56,7 +73,7 @@ impl Shared {
                 version,
                 ..Entry::default()
             };
-            found.push((entry, Item { name: format!("{name} (fetched)"), part: part.clone(), manifest }));
+            found.push((entry, Item::fetched(name, part.clone(), manifest)));
         };
         self.each_row(&part, query("", "")?, &mut visit).await?;
         if found.is_empty() {

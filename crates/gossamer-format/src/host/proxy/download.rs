@@ -193,7 +193,8 @@ impl Remote {
 
     /// Stores the content, which is no file yet.
     pub(super) async fn push(&self, Verified { file, content, .. }: &Verified) -> Result<()> {
-        content::push(&self.host.as_plugin, &self.fetched_part(&file.package)?, file, content).await
+        content::push(&self.host.as_plugin.if_exists(), &self.fetched_part(&file.package)?, file, content)
+            .await
     }
 }
 

@@ -56,7 +56,12 @@ impl Remote {
         self.find_in(newer, key).await
     }
 
-    async fn ask_for_index(&self, name: &IndexName, age_max: Duration, fallback: Fallback) -> Result<Digest> {
+    pub(super) async fn ask_for_index(
+        &self,
+        name: &IndexName,
+        age_max: Duration,
+        fallback: Fallback,
+    ) -> Result<Digest> {
         let owned = name.clone();
         let what = flight(name, age_max);
         let digest = self.obtain(&self.host.proxy.indexes, &what, fallback, move |this, _| {

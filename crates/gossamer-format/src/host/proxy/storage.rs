@@ -79,7 +79,7 @@ impl Remote {
                 put.expected = *expected;
                 commit.changes.push(put.into());
             }
-            match self.host.as_plugin.commit_files(&self.fetched_part("")?, &commit).await {
+            match self.host.as_plugin.if_exists().commit_files(&self.fetched_part("")?, &commit).await {
                 // Another instance was first, and its bytes stay.
                 Err(error) if error.unmet().is_some() && files.len() == 1 => {}
                 result => drop(result?),
@@ -110,7 +110,7 @@ impl Remote {
         let part = self.repository.metadata();
         let record = File { name: self.prefixed(&record.name), kind: Kind::Mutable, ..record };
         let put = self.host.stage(part, record, content).await?;
-        self.host.as_plugin.commit_files(part, &self.host.commit("index")?.with(put)).await?;
+        self.host.as_plugin.if_exists().commit_files(part, &self.host.commit("index")?.with(put)).await?;
         Ok(())
     }
 

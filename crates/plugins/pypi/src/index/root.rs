@@ -63,6 +63,31 @@ impl Index {
         Ok(())
     }
 
+    /// Writes the list if it is gone and projects are not, as after a deletion of the repository that was broken off.
+    pub(crate) async fn restore_list(&self, repository: &Repository) -> Result<(), IndexError> {
+        let root = self.roots.of(repository.as_str());
+        let mut known = root.known.lock().await;
+        self.write_list(repository, &mut known, &BTreeMap::new()).await
+    }
+
+    /// Nothing writes the list until `work` has ended.
+    pub(crate) async fn holding_list<T>(&self, repository: &Repository, work: impl Future<Output = T>) -> T {
+        let root = self.roots.of(repository.as_str());
+        let _known = root.known.lock().await;
+        work.await
+    }
+
+    /// The projects whose pages have files.
+    async fn derived_list(&self, repository: &Repository) -> Result<RootPage, IndexError> {
+        let mut list = RootPage::default();
+        for part in self.registry.repositories(&format!("{repository}/")).await? {
+            if let Some(place) = Place::of(&part).filter(|place| place.repository == *repository) {
+                list.set(&place.project, !self.files(&place).await?.is_empty());
+            }
+        }
+        Ok(list)
+    }
+
     async fn write_list(
         &self,
         repository: &Repository,
@@ -71,7 +96,10 @@ impl Index {
     ) -> Result<(), IndexError> {
         for _ in 0..ATTEMPTS_MAX {
             let before = self.known_list(repository, known.take()).await?;
-            let mut page = before.as_ref().and_then(|(_, page)| page.clone()).unwrap_or_default();
+            let mut page = match &before {
+                Some((_, Some(page))) => page.clone(),
+                Some((_, None)) | None => self.derived_list(repository).await?,
+            };
             for (project, is_there) in pending {
                 page.set(project, *is_there);
             }

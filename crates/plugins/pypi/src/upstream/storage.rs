@@ -152,6 +152,7 @@ impl Storage for Stored {
             }
             // If another instance was first, its bytes stay.
             self.registry
+                .if_exists()
                 .put_image_if(&self.fetched_part(of)?, &tag(of, &file.name)?, &image, Precondition::Nothing)
                 .await?;
             Ok(())

@@ -30,11 +30,13 @@ mod owners;
 mod record;
 mod replaced;
 mod repositories;
+mod rules;
 mod undo;
 mod uploads;
 mod usage;
 
 pub(super) use blobs::{find as blob, replaced as replaced_blob};
+pub(super) use rules::Rules;
 pub(super) use usage::total;
 
 /// What follows from a change once it is committed.
@@ -43,6 +45,7 @@ pub(super) struct Effects {
     /// Entries of the index with their new value, or `None` if it is unknown.
     pub(super) index: HashMap<Key, Option<Value>>,
     pub(super) audit: Vec<audit::Entry>,
+    losses: rules::Losses,
 }
 
 impl Effects {
@@ -86,6 +89,7 @@ pub(super) fn apply(
                 file: None,
                 event: None,
             });
+            effects.losses.contents.push(*digest);
             blobs::delete(connection, effects, (repository, digest), *at)
         }
         Change::PutManifest(put) => manifests::put(connection, effects, put),

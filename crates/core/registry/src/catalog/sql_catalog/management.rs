@@ -13,6 +13,7 @@ use crate::catalog::management::ManagementCatalog;
 use crate::catalog::resources::{self, ResourceRow, ResourceUpdate, ResourcesVersion};
 use crate::catalog::sql::{self, Connection, Optional, ValueRef};
 use crate::catalog::verdicts;
+use crate::immutable::Protection;
 use crate::model::browse::SLICE;
 use crate::quota::teams::TeamLimit;
 use crate::quota::{Limit, Usage, UsageRow};
@@ -47,6 +48,10 @@ impl ManagementCatalog for SqlCatalog {
 
     fn history_rows(&self, of: &HistoryOf, before: u64, limit: usize) -> Result<Vec<HistoryRow>, Error> {
         self.readers.with(|connection| history::read(connection, of, before, limit))
+    }
+
+    fn protection(&self) -> &Protection {
+        &self.protection
     }
 
     fn limited_usage(&self, limit: &Limit) -> Result<Usage, Error> {

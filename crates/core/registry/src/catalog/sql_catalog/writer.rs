@@ -5,11 +5,12 @@ use std::io;
 use std::sync::Arc;
 
 use gossamer_events::Sequence;
+use gossamer_oci::RepositoryName;
 use rusqlite::ffi;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::error;
 
-use super::apply::{Effects, apply, total};
+use super::apply::{Effects, Rules, apply, total};
 use super::continuity::{Continuity, begin_timeline};
 use super::management::team_usage;
 use crate::Error;
@@ -18,6 +19,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Database};
 use crate::catalog::{Applied, Change, RelocationState};
 use crate::failpoint::failpoint;
+use crate::immutable::Protection;
 use crate::index::Index;
 use crate::quota::{Limit, Quotas};
 
@@ -47,6 +49,7 @@ pub(super) struct Writer {
     pub(super) connection: Box<dyn Database>,
     pub(super) index: Arc<Index>,
     pub(super) quotas: Quotas,
+    pub(super) protection: Arc<Protection>,
     pub(super) head: watch::Sender<Sequence>,
     pub(super) continuity: Continuity,
     pub(super) totals: Totals,
@@ -71,7 +74,15 @@ impl Writer {
         newest: Sequence,
     ) -> Self {
         let head = watch::Sender::new(newest);
-        Self { connection, index, quotas, head, continuity, totals: Totals::default() }
+        Self {
+            connection,
+            index,
+            quotas,
+            protection: Arc::default(),
+            head,
+            continuity,
+            totals: Totals::default(),
+        }
     }
 
     /// Runs until it is told to stop, or until no sender is left.
@@ -165,8 +176,7 @@ impl Writer {
         let mut audit = Vec::new();
         for (change, requester) in changes {
             step("commit.change")?;
-            let has_quotas = requester.as_ref().is_none_or(|requester| !requester.adds_no_content);
-            results.push(self.attempt(change, has_quotas)?.map(|(applied, own)| {
+            results.push(self.attempt(change, requester.as_deref())?.map(|(applied, own)| {
                 effects.extend(own.index);
                 audit.extend(own.audit.into_iter().map(|entry| (entry, requester.as_deref())));
                 applied
@@ -209,11 +219,11 @@ impl Writer {
     fn attempt(
         &mut self,
         change: &Change,
-        has_quotas: bool,
+        requester: Option<&Requester>,
     ) -> sql::Result<Result<(Applied, Effects), Error>> {
         let mut own = Effects::default();
         self.connection.execute("SAVEPOINT change")?;
-        match self.apply(change, has_quotas, &mut own) {
+        match self.apply(change, requester, &mut own) {
             Ok(applied) => {
                 self.connection.execute("RELEASE change")?;
                 Ok(Ok((applied, own)))
@@ -228,9 +238,15 @@ impl Writer {
         }
     }
 
-    /// Applies the change, unless it exceeds a quota.
-    fn apply(&self, change: &Change, has_quotas: bool, effects: &mut Effects) -> Result<Applied, Fault> {
+    /// Applies the change, unless it breaks a rule or exceeds a quota.
+    fn apply(
+        &self,
+        change: &Change,
+        requester: Option<&Requester>,
+        effects: &mut Effects,
+    ) -> Result<Applied, Fault> {
         self.continuity.admit(change)?;
+        let has_quotas = requester.is_none_or(|requester| !requester.adds_no_content);
         let connection = &*self.connection;
         let usage = |limit: &Limit| match &limit.team {
             Some(team) => team_usage(connection, team),
@@ -245,7 +261,10 @@ impl Writer {
         {
             used.push((usage(&limit)?, limit));
         }
-        let applied = apply(connection, change, effects)?;
+        let applied = match change.repository() {
+            Some(repository) => self.rules(repository, requester).apply(connection, change, effects)?,
+            None => apply(connection, change, effects)?,
+        };
         for (before, limit) in used {
             let after = usage(&limit)?;
             limit.quota.check(&before, &after)?;
@@ -255,6 +274,14 @@ impl Writer {
             }
         }
         Ok(applied)
+    }
+
+    fn rules<'a>(&self, repository: &'a RepositoryName, requester: Option<&Requester>) -> Rules<'a> {
+        Rules {
+            repository,
+            immutable: self.protection.of(repository, &self.quotas.teams()),
+            premise: requester.map(|requester| requester.premises.of(repository)).unwrap_or_default(),
+        }
     }
 
     fn roll_back(&mut self) {

@@ -25,6 +25,7 @@ fn on_behalf_of(user: &str) -> Requester {
         method: "PUT".into(),
         path: "/".into(),
         adds_no_content: false,
+        premises: Default::default(),
     }
 }
 

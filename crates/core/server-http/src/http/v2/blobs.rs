@@ -41,7 +41,8 @@ pub(super) async fn answer(
         }
         Method::DELETE => {
             deletes::blob(call, repository, digest).await?;
-            call.registry().delete_blob(repository, digest).await?;
+            let delete = || async { Ok(call.registry().delete_blob(repository, digest).await?) };
+            Box::pin(deletes::commit(call, repository, deletes::Extent::Content, delete)).await?;
             Ok(StatusCode::ACCEPTED.into_response())
         }
         _ => Err(Failure::MethodNotAllowed { allow: "GET, HEAD, DELETE" }),

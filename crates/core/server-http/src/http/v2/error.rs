@@ -84,6 +84,9 @@ pub(in crate::http) enum Failure {
     /// A call for files that can never succeed.
     #[error("{0}")]
     Invalid(String),
+    /// A file of a commit lacks its content.
+    #[error("{0}")]
+    NoContent(String),
     /// A precondition of a commit.
     #[error("{1}")]
     Unmet(Unmet, String),
@@ -196,6 +199,7 @@ impl Failure {
             }
             Self::ReadOnly(_) | Self::Conflict(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
             Self::Invalid(_) => response(StatusCode::BAD_REQUEST, ErrorCode::Unsupported),
+            Self::NoContent(_) => response(StatusCode::BAD_REQUEST, ErrorCode::ManifestBlobUnknown),
             Self::Unmet(..) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),
             Self::NotYet(_) => our_fault(StatusCode::SERVICE_UNAVAILABLE),
             Self::Upstream { status, code, retry_after, .. } => {
@@ -234,6 +238,7 @@ impl Failure {
             | Self::Unknown(_)
             | Self::Conflict(_)
             | Self::Invalid(_)
+            | Self::NoContent(_)
             | Self::Unmet(..)
             | Self::NotYet(_)
             | Self::Upstream { .. }
@@ -244,7 +249,14 @@ impl Failure {
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
-        Self::Registry(Box::new(error))
+        // The same answers as if a guard had found it before the transaction.
+        if let Error::Immutable(reason) = error {
+            Self::Forbidden(reason)
+        } else if let Error::Snapshot(_) | Error::Deleted(_) = error {
+            Self::ReadOnly(error.to_string())
+        } else {
+            Self::Registry(Box::new(error))
+        }
     }
 }
 
@@ -350,7 +362,10 @@ fn of_registry(error: &Error) -> ErrorResponse {
         Error::TooLarge { .. } => response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::SizeInvalid),
         Error::Body(_) => response(StatusCode::BAD_REQUEST, ErrorCode::BlobUploadInvalid),
         Error::QuotaExceeded { .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
-        Error::TagKept(_) => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+        Error::Unchecked(_) | Error::Snapshot(_) | Error::Deleted(_) => {
+            response(StatusCode::CONFLICT, ErrorCode::Denied)
+        }
+        Error::TagKept(_) | Error::Immutable(_) => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
         Error::NameTaken(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
         Error::Conflict(_) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),
         Error::Fenced { present, .. } => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied)

@@ -7,7 +7,6 @@
 pub(super) mod copies;
 pub(super) mod deletes;
 pub(super) mod hiding;
-mod immutable;
 pub(super) mod parts;
 pub(super) mod pulls;
 pub(super) mod pushes;

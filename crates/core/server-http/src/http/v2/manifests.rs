@@ -5,7 +5,7 @@ use gossamer_events::{Origin, Sequence, owner_key};
 use gossamer_oci::{MediaType, Reference, RepositoryName, Tag};
 use gossamer_registry::clean_up::calls::{PUSHED_HEADER, RESTORED_HEADER};
 use gossamer_registry::{Author, PutManifest, Replaced, Stored};
-use gossamer_server_access::access::Action;
+use gossamer_server_access::access::{Action, Principal};
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use http::{HeaderMap, HeaderName, Method, StatusCode};
 use time::OffsetDateTime;
@@ -13,6 +13,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::body::RequestBody;
 use super::error::Failure;
+use super::guards::deletes::Extent;
 use super::guards::pushes::{is_report, kept, not_stored, require_content, require_push_or_scanner};
 use super::guards::{deletes, parts, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
@@ -58,23 +59,54 @@ pub(super) async fn answer(
             }
             None => put(call, checked(call, repository, reference, body).await?).await,
         },
-        Method::DELETE => {
-            deletes::manifest(call, &repository, &reference).await?;
-            let deleting = async {
-                match reference {
-                    Reference::Tag(tag) => call.registry().delete_tag(&repository, &tag, author(call)).await,
-                    Reference::Digest(digest) => {
-                        call.registry().delete_manifest(&repository, &digest, author(call)).await
-                    }
-                }
-            };
-            let sequence = records::with_stubs(call, &repository, deleting).await?;
-            let mut response = StatusCode::ACCEPTED.into_response();
-            name_event(response.headers_mut(), call, sequence);
-            Ok(response)
-        }
+        Method::DELETE => Box::pin(delete(call, &repository, &reference)).await,
         _ => Err(Failure::MethodNotAllowed { allow: "GET, HEAD, PUT, DELETE" }),
     }
+}
+
+async fn delete(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    reference: &Reference,
+) -> Result<Response, Failure> {
+    deletes::manifest(call, repository, reference).await?;
+    let extent = match (reference, call.query.get("only_tag")) {
+        (Reference::Digest(digest), Some(only)) => Extent::OnlyTag(*digest, only),
+        (Reference::Tag(_), Some(_)) => return Err(Failure::Parameter("only_tag")),
+        (_, None) => Extent::Content,
+    };
+    if call.query.get("replaced").is_some() {
+        return forget_replaced(call, repository, reference).await;
+    }
+    let delete = || {
+        let deleting = async {
+            match reference {
+                Reference::Tag(tag) => call.registry().delete_tag(repository, tag, author(call)).await,
+                Reference::Digest(digest) => {
+                    call.registry().delete_manifest(repository, digest, author(call)).await
+                }
+            }
+        };
+        records::with_stubs(call, repository, deleting)
+    };
+    let sequence = deletes::commit(call, repository, extent, delete).await?;
+    let mut response = StatusCode::ACCEPTED.into_response();
+    name_event(response.headers_mut(), call, sequence);
+    Ok(response)
+}
+
+/// Only a plugin knows that no client will still ask for an index that it has deleted.
+async fn forget_replaced(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    reference: &Reference,
+) -> Result<Response, Failure> {
+    let is_own = repository.plugin().is_some_and(|plugin| *call.user() == Principal::Plugin(plugin));
+    match reference {
+        Reference::Digest(digest) if is_own => call.registry().forget_replaced(repository, *digest).await?,
+        Reference::Digest(_) | Reference::Tag(_) => return Err(Failure::Parameter("replaced")),
+    }
+    Ok(StatusCode::ACCEPTED.into_response())
 }
 
 /// Earlier settings and replaced files are of no use to anybody, and no list shows them. An image is still pulled by its

@@ -41,13 +41,16 @@ async fn delete_checked(call: &Call<'_>, repository: &RepositoryName) -> Result<
         }
         image_groups::record_publisher(call.registry(), layout, repository).await?;
     }
-    let deleting = call.registry().delete_repository(repository, manifests::author(call));
-    match records::resources(call) {
-        Some(resources) => Box::pin(resources.delete_with_settings(call.user(), repository, deleting))
-            .await
-            .map_err(records::failure),
-        None => Ok(deleting.await?),
-    }
+    let delete = || async {
+        let deleting = call.registry().delete_repository(repository, manifests::author(call));
+        match records::resources(call) {
+            Some(resources) => Box::pin(resources.delete_with_settings(call.user(), repository, deleting))
+                .await
+                .map_err(records::failure),
+            None => Ok(deleting.await?),
+        }
+    };
+    deletes::commit(call, repository, deletes::Extent::Repository, delete).await
 }
 
 /// Deleted manifests, each with a tag that it had: first those that were named, and then those that went with them.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use axum::response::{IntoResponse, Response};
 use gossamer_oci::{Algorithm, Digest, InvalidDigest, RepositoryName};
 use gossamer_registry::{Error, Upload, UploadId};
-use gossamer_server_access::access::Action;
+use gossamer_server_access::access::{Action, Principal};
 use http::header::{CONTENT_RANGE, LOCATION, RANGE};
 use http::{HeaderName, HeaderValue, Method, StatusCode};
 
@@ -39,6 +39,10 @@ pub(super) async fn start(
         let digest = digest.parse()?;
         call.registry().put_blob(repository, &call.principal.name(), &digest, body).await?;
         return Ok(created(repository, &digest));
+    }
+    // A plugin stores content that the repository has without asking first, and needs no room for that.
+    if !matches!(call.principal, Principal::Plugin(_)) {
+        call.registry().require_room(repository).await?;
     }
     let upload = call.registry().start_upload(repository, &call.principal.name(), algorithm(call)?).await?;
     let mut response = progress(StatusCode::ACCEPTED, &upload, 0);

@@ -14,6 +14,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, Optional, params};
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, Stamp};
+use crate::immutable::Harm;
 use crate::index::Key;
 use crate::model::deleted::DeletedBy;
 use crate::retention::cascade::{Cascade, Described, Occasion};
@@ -167,6 +168,7 @@ impl<'a> Deletion<'a> {
         let sql = "DELETE FROM tags WHERE repository = ?1 AND name = ?2";
         rows.writes.execute(sql, params![self.recorder.id, tag.as_str()]);
         rows.growth.tags -= 1;
+        rows.effects.losses.tags.push((tag.clone(), Harm::DeletedWithSubject));
         rows.effects.insert(Key::tag(self.repository, tag), None);
         let event = NewEvent { action: Action::TagDelete, tag: Some(tag), ..self.event(digest, manifest) };
         rows.effects.audit.push(event.entry(rows.log.upcoming(), None));
@@ -187,6 +189,8 @@ impl<'a> Deletion<'a> {
         rows.growth.manifests -= 1;
         rows.growth.tags -= signed(tags.len() as u64);
         rows.effects.insert(Key::manifest(self.repository, digest), None);
+        rows.effects.losses.contents.push(*digest);
+        rows.effects.losses.tags.extend(tags.iter().map(|(tag, _)| (tag.clone(), Harm::Deleted)));
         let event = self.event(digest, manifest);
         // A file has gone with its tag. Receivers of events know its manifest for a remainder by the collector's name.
         if !is_named && !manifest.has_subject && manifest.tags.is_empty() {

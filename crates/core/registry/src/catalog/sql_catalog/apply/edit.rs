@@ -19,6 +19,7 @@ use crate::catalog::column::{microseconds, signed};
 use crate::catalog::identities::{self, Identities};
 use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::{Applied, Stamp, StoredBlob, activity};
+use crate::immutable::Harm;
 use crate::index::{Key, Value};
 use crate::model::StoredManifest;
 
@@ -164,6 +165,7 @@ impl<'a> Edit<'a> {
             if before.media_type == media_type {
                 return Ok(false);
             }
+            self.effects.losses.contents.push(stored.digest);
         } else {
             // Events may have kept the rest of an erased one.
             let sql = "INSERT INTO contents (digest, bytes) VALUES (?1, ?2)
@@ -219,6 +221,7 @@ impl<'a> Edit<'a> {
                     activity::inherit(&mut self.writes, id, before, stored.digest);
                 }
                 self.note_untagged(before);
+                self.effects.losses.tags.push((tag.clone(), Harm::Moved));
                 self.listed.remove(&mut self.writes, tag);
                 "UPDATE tags SET digest = ?3, moved = ?4, sequence = ?5 WHERE repository = ?1 AND name = ?2"
             }
@@ -240,6 +243,7 @@ impl<'a> Edit<'a> {
         let manifest = self.known.manifests.get(&digest).ok_or_else(unknown)?.clone();
         self.recorder().tag(&mut self.writes, tag, false);
         self.note_untagged(digest);
+        self.effects.losses.tags.push((tag.clone(), Harm::Deleted));
         let sql = "DELETE FROM tags WHERE repository = ?1 AND name = ?2";
         self.writes.execute(sql, params![self.known.id, tag.as_str()]);
         self.growth.tags -= 1;

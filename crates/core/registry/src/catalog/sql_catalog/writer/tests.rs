@@ -33,6 +33,7 @@ fn writer_with(
     let quotas = Default::default();
     (
         Writer {
+            protection: Arc::default(),
             connection,
             index,
             quotas,

@@ -22,10 +22,10 @@ pub(super) async fn of(
     };
     if let Error::BlobUnknown(digest) | Error::ManifestBlobUnknown(digest) = &error {
         let Some(PutFile { name, from, .. }) = puts_of(commit, digest).next() else {
-            return Failure::Invalid(format!("the source of a copy lacks its content {digest}"));
+            return Failure::NoContent(format!("the source of a copy lacks its content {digest}"));
         };
         let place = from.as_ref().unwrap_or(repository);
-        return Failure::Invalid(format!(
+        return Failure::NoContent(format!(
             "the content of {name:?} is not stored in {place}: store {digest} first"
         ));
     }

@@ -1,19 +1,75 @@
 //! The guards of a delete. It takes the right to delete every tag that it would remove or leave incomplete, and
-//! none of those may be immutable.
+//! none of those may be immutable. The transaction decides which tags those are, so that none can come in between.
 
 use std::collections::BTreeSet;
 
 use gossamer_oci::files::{TITLE, is_tag_of};
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
-use gossamer_registry::{Error, Page};
+use gossamer_registry::immutable::Harm;
+use gossamer_registry::{Error, Page, premises};
 use gossamer_server_access::access::{Action, Missing, Principal};
 
-use super::{immutable, snapshots};
+use super::snapshots;
 use crate::http::v2::error::Failure;
 use crate::http::v2::{Call, Target};
 
 /// The most manifests that may need what is deleted. Each takes two reads.
 const DEPENDENTS_MAX: usize = 10_000;
+
+/// How often a deletion may find tags that it has not checked.
+const ATTEMPTS_MAX: usize = 16;
+
+/// What is deleted, as far as that decides which tags may go.
+#[derive(Clone, Copy)]
+pub(in crate::http::v2) enum Extent<'a> {
+    Content,
+    /// A manifest that must be in no tagged index, and have no tag but this one. `*` stands for any.
+    OnlyTag(Digest, &'a str),
+    Repository,
+}
+
+/// Carries out a deletion that has passed its guard, and checks each tag that the transaction finds it to affect.
+pub(in crate::http::v2) async fn commit<T, F: Future<Output = Result<T, Failure>>>(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    extent: Extent<'_>,
+    delete: impl Fn() -> F,
+) -> Result<T, Failure> {
+    if call.state.guard.can_protect_tags() || matches!(extent, Extent::OnlyTag(..)) {
+        premises::limit_deletions(repository, []);
+    }
+    for _ in 1..ATTEMPTS_MAX {
+        let deleted = delete().await;
+        let Err(Failure::Registry(error)) = &deleted else { return deleted };
+        let Error::Unchecked(tags) = &**error else { return deleted };
+        match extent {
+            Extent::Content => names(call, repository, tags).await?,
+            Extent::OnlyTag(manifest, only) => {
+                require_only_tag(call, (repository, &manifest), only, tags).await?;
+                names(call, repository, tags).await?;
+            }
+            Extent::Repository => tags_of_repository(call, repository, tags).await?,
+        }
+        premises::limit_deletions(repository, tags.iter().cloned());
+    }
+    delete().await
+}
+
+/// The tags of attachments go with their image in any case.
+async fn require_only_tag(
+    call: &Call<'_>,
+    (repository, manifest): (&RepositoryName, &Digest),
+    only: &str,
+    affected: &[Tag],
+) -> Result<(), Failure> {
+    let own = call.registry().tags_of(repository, manifest).await?;
+    let attached = call.registry().attached_tags(repository, *manifest).await?;
+    let is_named = |tag: &Tag| own.contains(tag) && (only == "*" || tag.as_str() == only);
+    match affected.iter().find(|tag| !is_named(tag) && !attached.contains(tag)) {
+        Some(tag) => Err(Failure::Conflict(format!("{repository}:{tag} needs the image too, so it stays"))),
+        None => Ok(()),
+    }
+}
 
 pub(in crate::http::v2) async fn manifest(
     call: &Call<'_>,
@@ -27,7 +83,7 @@ pub(in crate::http::v2) async fn manifest(
             call.require(Action::Delete, repository).await?;
             let tags = call.registry().tags_of(repository, digest).await?;
             names(call, repository, &tags).await?;
-            require_mutable(call, repository, &tags, "be deleted")?;
+            require_mutable(call, repository, &tags, Harm::Deleted)?;
             attached_tags(call, repository, digest).await?;
             dependents(call, repository, digest).await
         }
@@ -52,7 +108,7 @@ pub(in crate::http::v2) async fn tags(
 ) -> Result<(), Failure> {
     names(call, repository, tags).await?;
     for tag in tags {
-        if let Err(refusal) = require_mutable(call, repository, std::slice::from_ref(tag), "be deleted") {
+        if let Err(refusal) = require_mutable(call, repository, std::slice::from_ref(tag), Harm::Deleted) {
             // One that does not exist is reported as such.
             call.registry().manifest(repository, &tag.clone().into()).await?;
             return Err(refusal);
@@ -66,15 +122,15 @@ fn require_mutable(
     call: &Call<'_>,
     repository: &RepositoryName,
     tags: &[Tag],
-    change: &str,
+    harm: Harm,
 ) -> Result<(), Failure> {
-    let immutable = immutable::tags_in(call, repository);
-    tags.iter().try_for_each(|tag| immutable::require_mutable(&immutable, (repository, tag), change))
+    let immutable = call.registry().immutable_tags(repository);
+    Ok(tags.iter().try_for_each(|tag| immutable.require_mutable(repository, tag, harm))?)
 }
 
 /// Whether some tags of the repository may be harder to delete than others.
 fn can_protect_tags(call: &Call<'_>, repository: &RepositoryName) -> bool {
-    call.state.guard.can_protect_tags() || !immutable::tags_in(call, repository).is_empty()
+    call.state.guard.can_protect_tags() || !call.registry().immutable_tags(repository).is_empty()
 }
 
 /// Checks only the tags themselves, and not what they name now. An undo or a drop leaves that alone.
@@ -116,7 +172,7 @@ async fn attached_tags(
         return Ok(());
     }
     let tags = call.registry().attached_tags(repository, *subject).await?;
-    require_mutable(call, repository, &tags, "go with the image to which it is attached")?;
+    require_mutable(call, repository, &tags, Harm::DeletedWithSubject)?;
     for tag in tags {
         if let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await {
             let missing = missing.needed_to(format!("delete {subject}, to which it is attached"));
@@ -143,7 +199,7 @@ async fn dependents(call: &Call<'_>, repository: &RepositoryName, digest: &Diges
         }
         for parent in &parents {
             let tags = call.registry().tags_of(repository, parent).await?;
-            require_mutable(call, repository, &tags, "lose a part")?;
+            require_mutable(call, repository, &tags, Harm::Incomplete)?;
             for tag in tags {
                 if let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await {
                     let missing = missing.needed_to(format!("delete {digest}, which is a part of it"));
@@ -165,30 +221,44 @@ pub(in crate::http::v2) async fn repository(
     if !snapshots::is_for_snapshot(call, repository) {
         snapshots::require_mutable(call, repository).await?;
     }
+    let reads_all = can_protect_tags(call, repository);
+    let mut page = Page { after: None, limit: (!reads_all).then_some(1) };
+    loop {
+        let tags = call.registry().tags(repository, &page).await?;
+        require_mutable(call, repository, &tags.items, Harm::Deleted)?;
+        tags_of_repository(call, repository, &tags.items).await?;
+        page.after = tags.items.last().map(ToString::to_string);
+        // That saves the transaction a second attempt, in which each would be checked again.
+        if call.state.guard.can_protect_tags() {
+            premises::limit_deletions(repository, tags.items);
+        }
+        if !(tags.more && reads_all) {
+            return Ok(());
+        }
+    }
+}
+
+async fn tags_of_repository(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tags: &[Tag],
+) -> Result<(), Failure> {
     let guard = &call.state.guard;
     // Without `delete`, every tag would look protected. Then those count that are protected from the administrator.
     let holder = call.principal.holder();
     let may_delete = guard.allows(&holder, Action::Delete, Target::Repository(repository)).await;
     let asked = if may_delete { &holder } else { &Principal::Admin };
-    let can_protect = guard.can_protect_tags();
-    let reads_all = can_protect_tags(call, repository);
-    let mut page = Page { after: None, limit: (!reads_all).then_some(1) };
-    loop {
-        let tags = call.registry().tags(repository, &page).await?;
-        require_mutable(call, repository, &tags.items, "be deleted")?;
-        for tag in &tags.items {
-            if can_protect && !guard.allows(asked, Action::Delete, Target::Tag(repository, tag)).await {
-                let missing = Missing::new(&holder, Action::Delete, Some(repository)).for_tag(Some(tag));
-                return Err(Failure::Denied {
-                    missing: Box::new(missing),
-                    is_for_user: call.delegated.is_some(),
-                });
-            }
-            call.refuse(call.check_delegated(Action::Delete, repository, Some(tag)).await).await?;
+    for tag in tags {
+        if guard.can_protect_tags()
+            && !guard.allows(asked, Action::Delete, Target::Tag(repository, tag)).await
+        {
+            let missing = Missing::new(&holder, Action::Delete, Some(repository)).for_tag(Some(tag));
+            return Err(Failure::Denied {
+                missing: Box::new(missing),
+                is_for_user: call.delegated.is_some(),
+            });
         }
-        if !(tags.more && reads_all) {
-            return Ok(());
-        }
-        page.after = tags.items.last().map(ToString::to_string);
+        call.refuse(call.check_delegated(Action::Delete, repository, Some(tag)).await).await?;
     }
+    Ok(())
 }

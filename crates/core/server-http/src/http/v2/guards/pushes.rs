@@ -2,13 +2,14 @@
 
 use gossamer_events::{is_marks_of_images, owner_key};
 use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName, Tag};
+use gossamer_registry::immutable::Harm;
 use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::{Action, Missing, Principal, deferred};
 use gossamer_server_cache::cache::{Caches, note_push};
 use gossamer_server_gateway::admission::{Admission, Question, Source};
 
-use super::{hiding, immutable, not_admitted, parts, snapshots};
+use super::{hiding, not_admitted, parts, snapshots};
 use crate::deployers;
 use crate::http::image_names;
 use crate::http::v2::error::Failure;
@@ -72,7 +73,7 @@ pub(in crate::http::v2) async fn kept(
     repository: &RepositoryName,
     tags: &[Tag],
 ) -> Result<Vec<Tag>, Failure> {
-    let immutable = immutable::tags_in(call, repository);
+    let immutable = call.registry().immutable_tags(repository);
     let mut kept = Vec::new();
     for tag in tags {
         let check = |action| call.check(action, repository, Some(tag));
@@ -101,9 +102,9 @@ pub(in crate::http::v2) async fn not_stored(
     error: Error,
 ) -> Failure {
     let Error::TagKept(tag) = &error else { return error.into() };
-    let immutable = immutable::tags_in(call, repository);
-    if let Err(refusal) = immutable::require_mutable(&immutable, (repository, tag), "name another image") {
-        return refusal;
+    let immutable = call.registry().immutable_tags(repository);
+    if let Err(refusal) = immutable.require_mutable(repository, tag, Harm::Moved) {
+        return refusal.into();
     }
     let checked = match call.check(Action::Update, repository, Some(tag)).await {
         Ok(()) => parts::require_replace(call, repository, tag).await,

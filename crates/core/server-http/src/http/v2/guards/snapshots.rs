@@ -2,7 +2,7 @@
 
 use gossamer_events::{owner_key, snapshot_marks_of_any};
 use gossamer_oci::RepositoryName;
-use gossamer_registry::{Error, Page};
+use gossamer_registry::{Error, Page, premises};
 use gossamer_server_access::access::{Principal, Purpose};
 use http::Method;
 
@@ -41,7 +41,11 @@ pub(in crate::http::v2) async fn require_mutable(
         )));
     }
     match state(call, repository).await? {
-        State::Mutable => Ok(()),
+        State::Mutable if is_marks || is_for_snapshot(call, repository) => Ok(()),
+        State::Mutable => {
+            premises::rely_on_no_snapshot(repository);
+            Ok(())
+        }
         State::Begun if is_marks || is_for_snapshot(call, repository) => Ok(()),
         // `gossamer import` continues what it has first found unfinished.
         State::Begun if call.principal.holder() == Principal::Admin && call.method() != Method::DELETE => {

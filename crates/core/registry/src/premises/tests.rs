@@ -1,0 +1,130 @@
+//! Each test makes the change that would come between a request's checks and its commit.
+
+use std::sync::Arc;
+
+use gossamer_oci::{Digest, Tag};
+use serde_json::{Value, json};
+
+use super::{Premises, limit_deletions, rely_on_no_snapshot};
+use crate::Error;
+use crate::audit::Requester;
+use crate::immutable::ImmutableRules;
+use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, digest_of, image, name, put};
+
+fn request<F: Future>(premises: Premises, work: F) -> impl Future<Output = F::Output> {
+    let requester = Requester {
+        principal: "ada".into(),
+        user: "ada".into(),
+        token: None,
+        client: None,
+        method: "DELETE".into(),
+        path: "/".into(),
+        adds_no_content: false,
+        premises,
+    };
+    Requester::scope(Some(requester), work)
+}
+
+fn tag(text: &str) -> Tag {
+    text.parse().unwrap()
+}
+
+fn index_of(media_type: &str, child: &Value) -> Value {
+    let manifests = [descriptor(media_type, child.to_string().as_bytes())];
+    json!({ "schemaVersion": 2, "mediaType": INDEX, "manifests": manifests })
+}
+
+/// The tag `v1` names an index, which lists an index, which lists the image of this layer.
+async fn with_release(layer: &[u8]) -> (Fixture, [Digest; 3]) {
+    let fixture = Fixture::new().await;
+    let platform = image(layer);
+    let inner = index_of(IMAGE, &platform);
+    let outer = index_of(INDEX, &inner);
+    fixture.image("a", &digest_of(&platform).to_string(), layer).await;
+    fixture.registry.put_manifest(put("a", &digest_of(&inner).to_string(), INDEX, &inner)).await.unwrap();
+    fixture.registry.put_manifest(put("a", "v1", INDEX, &outer)).await.unwrap();
+    (fixture, [&outer, &inner, &platform].map(digest_of))
+}
+
+#[tokio::test]
+async fn no_change_takes_an_immutable_tag_or_anything_below_it() {
+    let (fixture, manifests) = with_release(b"layer").await;
+    let (registry, repository) = (&fixture.registry, name("a"));
+    let other = fixture.image("a", "latest", b"other").await.digest;
+    let mut rules = ImmutableRules::default();
+    rules.set("a", vec!["v*".to_owned()]);
+    registry.protect_tags(Arc::new(rules), Arc::default());
+    let before = fixture.events().await.len();
+
+    let mut answers = vec![
+        registry.delete_tag(&repository, &tag("v1"), author()).await.map(drop),
+        registry.delete_repository(&repository, author()).await.map(drop),
+        registry.delete_blob(&repository, &Digest::sha256(b"layer")).await,
+        registry.put_manifest(put("a", "v1", IMAGE, &image(b"other"))).await.map(drop),
+    ];
+    for manifest in &manifests {
+        answers.push(registry.delete_manifest(&repository, manifest, author()).await.map(drop));
+    }
+    for answer in answers {
+        let Err(Error::Immutable(reason)) = answer else { panic!("{answer:?}") };
+        assert!(reason.contains("a:v1 is immutable"), "{reason}");
+    }
+    assert_eq!(fixture.events().await.len(), before);
+    for manifest in manifests {
+        registry.manifest(&repository, &manifest.into()).await.unwrap();
+    }
+
+    fixture.image("a", "v2", b"new").await;
+    fixture.image("a", "v2", b"new").await;
+    registry.delete_manifest(&repository, &other, author()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_limited_deletion_names_the_tags_that_were_not_checked() {
+    let (fixture, [.., platform]) = with_release(b"layer").await;
+    let (registry, repository) = (&fixture.registry, name("a"));
+    fixture.image("a", "amd64", b"layer").await;
+    let deleting = async {
+        let unchecked = async || match registry.delete_manifest(&repository, &platform, author()).await {
+            Err(Error::Unchecked(tags)) => tags,
+            other => other.map(|_| Vec::new()).unwrap(),
+        };
+        limit_deletions(&repository, []);
+        assert_eq!(unchecked().await, [tag("amd64"), tag("v1")]);
+        limit_deletions(&repository, [tag("amd64")]);
+        assert_eq!(unchecked().await, [tag("v1")]);
+        let of_repository = registry.delete_repository(&repository, author()).await;
+        assert!(matches!(of_repository, Err(Error::Unchecked(tags)) if tags == [tag("v1")]));
+        limit_deletions(&repository, [tag("v1")]);
+        assert!(unchecked().await.is_empty());
+    };
+    request(Premises::default(), deleting).await;
+    assert!(registry.manifest(&repository, &platform.into()).await.is_err());
+}
+
+#[tokio::test]
+async fn a_repository_that_has_become_a_snapshot_takes_no_push_that_was_checked_before() {
+    let fixture = Fixture::new().await;
+    let pushing = async {
+        rely_on_no_snapshot(&name("a"));
+        fixture.image("a", "early", b"layer").await;
+        fixture.image("a/gossamer.snapshot", "begun", b"mark").await;
+        fixture.registry.put_manifest(put("a", "late", IMAGE, &image(b"layer"))).await
+    };
+    assert!(matches!(request(Premises::default(), pushing).await, Err(Error::Snapshot(_))));
+}
+
+#[tokio::test]
+async fn derived_content_creates_a_part_only_while_its_repository_has_another() {
+    let fixture = Fixture::new().await;
+    let store_index = async || {
+        let (part, digest) = (name("artifacts/notes/shop/index"), Digest::sha256(b"index"));
+        request(Premises::new(true), fixture.registry.put_blob(&part, "ada", &digest, body_of(b"index")))
+            .await
+    };
+    fixture.image("artifacts/notes/shop/nested/files", "a", b"a").await;
+    fixture.image("artifacts/notes/shop-2/files", "a", b"a").await;
+    assert!(matches!(store_index().await, Err(Error::Deleted(name)) if name == "artifacts/notes/shop"));
+    fixture.image("artifacts/notes/shop/files", "a", b"a").await;
+    store_index().await.unwrap();
+}

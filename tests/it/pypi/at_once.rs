@@ -1,0 +1,99 @@
+//! Uploads, undoes and deletions that come in numbers, or beside each other.
+
+use std::path::Path;
+
+use futures::future::join_all;
+use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::python::Distribution;
+use gossamer_tests::{tool, wait};
+use reqwest::{Method, StatusCode};
+use serde_json::json;
+
+use super::{TEAM, files, page, publish, upload};
+use crate::core;
+
+fn count_files(directory: &Path) -> usize {
+    let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| if path.is_dir() { count_files(&path) } else { 1 }).sum()
+}
+
+async fn until_listed(mesh: &TestMesh, project: &str, count: usize) {
+    mesh.eventually(&format!("{TEAM}simple/{project}/"), StatusCode::OK).await;
+    mesh.until("the page has all files", async || wait::equal(files(mesh, project).await.len(), count)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_several_spellings_at_once_one_is_published() {
+    let mesh = core().await.plugin("pypi").await;
+    let wheels = ["1", "1.0", "1.0.0", "1.0.0.0"].map(|version| Distribution::wheel("demo", version, &[]));
+    let answers = join_all(wheels.iter().map(|wheel| upload(&mesh, TEAM, wheel))).await;
+    let mut statuses: Vec<_> = answers.iter().map(|answer| answer.status().as_u16()).collect();
+    statuses.sort_unstable();
+    assert_eq!(statuses, [200, 400, 400, 400]);
+    assert_eq!(files(&mesh, "demo").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_uploads_nor_their_undo_leave_a_page_for_each_version() {
+    const VERSIONS: usize = 30;
+    let mesh = core().await.plugin("pypi").await;
+    for version in 0..VERSIONS {
+        publish(&mesh, &Distribution::wheel("demo", &format!("1.{version}"), &[])).await;
+    }
+    // Each version has a wheel and its metadata, and each page has two forms.
+    let pages = || (count_files(&mesh.path("core/registry/blobs")) - 2 * VERSIONS) / 2;
+    let after_uploads = pages();
+    assert!(after_uploads <= 11, "{after_uploads}");
+
+    tool::run(mesh.command().args(["repo", "delete", "pypi/team", "--yes"]));
+    tool::run(mesh.command().args(["repo", "undo", "pypi/team", "*"]));
+    until_listed(&mesh, "demo", VERSIONS).await;
+    assert!(pages() <= after_uploads + 2, "{after_uploads} {}", pages());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_list_of_projects_returns_after_a_deletion_that_was_broken_off() {
+    let mut mesh = core().await.plugin("pypi").await;
+    for project in ["one", "two"] {
+        publish(&mesh, &Distribution::wheel(project, "1.0", &[])).await;
+    }
+    // The first two steps of `repo delete`.
+    mesh.process("pypi-1").kill();
+    for part in ["simple.index", "one"] {
+        let deletion = mesh.request(Method::DELETE, &format!("/api/v1/repositories{TEAM}{part}"));
+        assert!(deletion.send().await.unwrap().status().is_success(), "{part}");
+    }
+    mesh.restart_plugin("pypi", "pypi-1").await;
+    mesh.until("the list has what is left", async || {
+        wait::equal(page(&mesh, "").await["projects"].take(), json!([{ "name": "two" }]))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn uploads_beside_a_deletion_are_stored_or_told_why_not() {
+    let mesh = core().await.plugin("pypi").await;
+    publish(&mesh, &Distribution::wheel("first", "1.0", &[])).await;
+    let uploading = join_all((0..4).map(async |job| {
+        for version in 0..6 {
+            let answer =
+                upload(&mesh, TEAM, &Distribution::wheel(&format!("job{job}"), &format!("1.{version}"), &[]))
+                    .await;
+            let (status, said) = (answer.status(), answer.text().await.unwrap());
+            assert!(status == StatusCode::OK || said.contains("deleted meanwhile"), "{status} {said}");
+        }
+    }));
+    let deleting = async {
+        for _ in 0..3 {
+            let call = json!({ "repository": "artifacts/pypi/team" });
+            let answer = mesh
+                .request(Method::DELETE, "/artifacts/pypi/api/v1/repository")
+                .json(&call)
+                .send()
+                .await
+                .unwrap();
+            assert!([StatusCode::OK, StatusCode::NOT_FOUND].contains(&answer.status()), "{answer:?}");
+        }
+    };
+    tokio::join!(uploading, deleting);
+}
