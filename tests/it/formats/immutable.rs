@@ -90,7 +90,7 @@ async fn the_command_names_the_images_that_a_pattern_only_seems_to_cover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deletion_with_only_one_tag_spares_an_image_that_another_needs() {
+async fn a_deletion_that_names_the_tags_spares_an_image_that_another_needs() {
     let mesh = crate::core().await;
     let digest = mesh.push("shop/web", "build", &image("1")).await;
     mesh.push("shop/web", "release", &image("1")).await;
@@ -99,8 +99,9 @@ async fn a_deletion_with_only_one_tag_spares_an_image_that_another_needs() {
             mesh.request(Method::DELETE, &format!("/v2/shop/web/manifests/{reference}")).send().await;
         answer.unwrap().status()
     };
-    for only in ["build", ""] {
-        assert_eq!(delete(&format!("{digest}?only_tag={only}")).await, StatusCode::CONFLICT, "{only}");
+    let with_tags = |seen: &str| format!("{digest}?if_tags={}", oci::digest(seen.as_bytes()));
+    for seen in ["build\n", ""] {
+        assert_eq!(delete(&with_tags(seen)).await, StatusCode::CONFLICT, "{seen}");
     }
     let size = image("1").manifest().to_string().len();
     let platform =
@@ -109,10 +110,10 @@ async fn a_deletion_with_only_one_tag_spares_an_image_that_another_needs() {
     let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": [platform] });
     let push = mesh.request(Method::PUT, "/v2/shop/web/manifests/all").header("content-type", kind);
     assert_eq!(push.body(index.to_string()).send().await.unwrap().status(), StatusCode::CREATED);
-    assert_eq!(delete(&format!("{digest}?only_tag=*")).await, StatusCode::CONFLICT);
+    assert_eq!(delete(&with_tags("build\nrelease\n")).await, StatusCode::CONFLICT);
     assert_eq!(tags(&mesh, "shop/web").await, json!(["all", "build", "release"]));
 
-    for reference in ["all", "release", &format!("{digest}?only_tag=build")] {
+    for reference in ["all", "release", &with_tags("build\n")] {
         assert_eq!(delete(reference).await, StatusCode::ACCEPTED, "{reference}");
     }
     assert_eq!(tags(&mesh, "shop/web").await, json!([]));

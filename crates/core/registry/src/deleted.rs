@@ -220,7 +220,7 @@ impl Registry {
         self.query(move |catalog| catalog.attached_tags(&repository, &manifest)).await
     }
 
-    /// Frees the space of an index that its plugin has replaced. During a backup, that is left to a collection.
+    /// Frees the space of an index that its plugin has replaced. While a backup catches up, that is left to a collection.
     pub async fn forget_replaced(&self, repository: &RepositoryName, manifest: Digest) -> Result<(), Error> {
         if self.is_backup_catching_up().await? {
             return Ok(());

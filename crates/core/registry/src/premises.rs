@@ -4,9 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use gossamer_oci::{RepositoryName, Tag};
+use gossamer_oci::{Digest, RepositoryName, Tag};
 
 use crate::audit::Requester;
+
+/// A client is shown only the first tags of an image.
+pub const TAGS_SEEN_MAX: usize = 1_000;
 
 /// The premises of one request.
 #[derive(Debug, Default)]
@@ -49,6 +52,13 @@ pub fn rely_on_no_snapshot(repository: &RepositoryName) {
 /// would affect other tags than these, and those of earlier calls.
 pub fn limit_deletions(repository: &RepositoryName, tags: impl IntoIterator<Item = Tag>) {
     update(repository, |premise| Arc::make_mut(premise.deletable.get_or_insert_default()).extend(tags));
+}
+
+/// With this, a client states which tags it has seen. An image can have more of them than fit into a URL.
+pub fn digest_of_tags<'a>(tags: impl IntoIterator<Item = &'a str>) -> Digest {
+    let lines: String =
+        BTreeSet::from_iter(tags).into_iter().take(TAGS_SEEN_MAX).flat_map(|tag| [tag, "\n"]).collect();
+    Digest::sha256(lines.as_bytes())
 }
 
 fn update(repository: &RepositoryName, change: impl FnOnce(&mut Premise)) {

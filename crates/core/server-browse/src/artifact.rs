@@ -26,7 +26,7 @@ use crate::content::{Place, failed, timestamp, turn};
 pub use reader::Reader;
 
 const TIME_MAX: Duration = Duration::from_secs(30);
-const TAGS_MAX: usize = 1_000;
+const TAGS_MAX: usize = gossamer_registry::premises::TAGS_SEEN_MAX;
 const INDEXES_MAX: usize = 16;
 
 /// `name` chooses one of the files of the manifest.

@@ -23,6 +23,7 @@ use gossamer_server_routing::{agents, decisions, directory, proxy, trials};
 
 pub use binding::OwnRegistry;
 pub use evaluator::{EVALUATOR_COMMAND, evaluator};
+pub use gossamer_registry::premises::digest_of_tags;
 pub use gossamer_server_api::api;
 pub use server::{Addresses, InvalidSetup, Server, Setup, StartError};
 pub use settings::{ConfigError, Settings};

@@ -267,17 +267,26 @@ impl Index {
 
     async fn read<T: DeserializeOwned>(&self, repository: &RepositoryName) -> Result<Read<T>, IndexError> {
         let reference = Reference::Tag(page_tag()?);
-        let Some((digest, manifest)) = self.registry.manifest(repository, &reference).await? else {
-            return Ok(None);
-        };
-        let layer = manifest.layers().iter().find(|layer| layer.media_type == JSON_TYPE);
-        let Some(layer) = layer else { return Ok(Some((digest, None))) };
-        let Some(content) = self.registry.blob(repository, &layer.digest).await? else {
-            return Ok(Some((digest, None)));
-        };
-        let content = to_bytes(content, PAGE_BYTES_MAX).await;
-        let content = content.map_err(|_| ClientError::Nonsense("a page is too long or was cut off"))?;
-        Ok(Some((digest, serde_json::from_slice(&content).ok())))
+        let mut lacks_content = None;
+        for _ in 0..ATTEMPTS_MAX {
+            let Some((digest, manifest)) = self.registry.manifest(repository, &reference).await? else {
+                return Ok(None);
+            };
+            if lacks_content == Some(digest) {
+                return Ok(Some((digest, None)));
+            }
+            let layer = manifest.layers().iter().find(|layer| layer.media_type == JSON_TYPE);
+            let Some(layer) = layer else { return Ok(Some((digest, None))) };
+            let Some(content) = self.registry.blob(repository, &layer.digest).await? else {
+                // It is lost, unless later pages have replaced it meanwhile.
+                lacks_content = Some(digest);
+                continue;
+            };
+            let content = to_bytes(content, PAGE_BYTES_MAX).await;
+            let content = content.map_err(|_| ClientError::Nonsense("a page is too long or was cut off"))?;
+            return Ok(Some((digest, serde_json::from_slice(&content).ok())));
+        }
+        Err(IndexError::Busy)
     }
 
     /// Replaces the page that was read, if the new one differs. Returns its digest; none if another writer was first.

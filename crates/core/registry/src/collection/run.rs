@@ -289,7 +289,11 @@ impl<'r> Run<'r> {
             let expire =
                 Expire { repository: repository.clone(), expiry, rules, stamp: Stamp::of_collector(now) };
             let change = Change::Collection(CollectionChange::Expire(Box::new(expire)));
-            let applied = self.registry.inner.catalog.apply(change).await?;
+            let applied = match self.registry.inner.catalog.apply(change).await {
+                // The tag has become so since the plan. The next collection plans with that rule.
+                Err(Error::Immutable(_)) => break,
+                applied => applied?,
+            };
             applied.removals.into_iter().for_each(&mut *removed);
             left = applied.expiry;
         }

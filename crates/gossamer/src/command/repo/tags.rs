@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use gossamer_events::repository_name;
-use gossamer_oci::{Reference, RepositoryName, Tag, media_type};
+use gossamer_oci::refusal::Code;
+use gossamer_oci::{Reference, RepositoryName, media_type};
 use gossamer_server::api::{ArtifactDetails, ArtifactQuery, ResolvedName, calls};
+use gossamer_server::digest_of_tags;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -17,8 +19,6 @@ use crate::names;
 
 /// The sentence names this many of the remaining tags. The JSON has them all.
 const NAMED_MAX: usize = 10;
-
-const ANY_TAG: &str = "*";
 
 /// Returns the result as JSON, and in words.
 pub(in crate::command) async fn delete(
@@ -43,7 +43,7 @@ pub(in crate::command) async fn delete(
             format!(" with the tags {}", image.tags.join(", "))
         };
         ask(&format!("the image {name}{tags}"))?;
-        return delete_image(api, &repository, image, ANY_TAG).await;
+        return delete_image(api, &repository, image).await;
     };
     ask(&format!("the tag {name}"))?;
     let deletion = api.request(Method::DELETE, &format!("/v2/{repository}/manifests/{tag}"));
@@ -95,34 +95,39 @@ async fn delete_for_good(
         others.into_iter().map(String::as_str).collect::<Vec<_>>().join(", "),
         image.digest
     );
-    delete_image(api, repository, image, reference.tag().map_or(ANY_TAG, Tag::as_str)).await
+    delete_image(api, repository, image).await
 }
 
 /// The core takes its attachments along. Its platforms go unless they have a tag or are in another index.
 ///
-/// The core refuses if the image has got another tag than `only_tag` since it was found, or a tagged index lists it.
+/// The core spares each that has got a tag, or come into a tagged index, since it was found.
 async fn delete_image(
     api: &Api,
     repository: &RepositoryName,
     image: ArtifactDetails,
-    only_tag: &str,
 ) -> anyhow::Result<(Value, String)> {
     let name = format!("{repository}@{}", image.digest);
     if let Some(index) = image.indexes.first() {
         anyhow::bail!("{name} is a part of {repository}@{index}: delete that first");
     }
-    let tags = image.tags.clone();
-    let mut open = vec![(image, only_tag)];
+    let (root, tags) = (image.digest.clone(), image.tags.clone());
+    let mut open = vec![image];
     let mut kept = Vec::new();
-    while let Some((image, only_tag)) = open.pop() {
+    while let Some(image) = open.pop() {
         let platforms = platforms(&image)?;
-        let path = format!("/v2/{repository}/manifests/{}?only_tag={only_tag}", image.digest);
-        let deletion = api.request(Method::DELETE, &path);
-        api.send(deletion).await.with_context(|| format!("cannot delete {repository}@{}", image.digest))?;
+        let seen = digest_of_tags(image.tags.iter().map(String::as_str));
+        let path = format!("/v2/{repository}/manifests/{}?if_tags={seen}", image.digest);
+        match api.send(api.request(Method::DELETE, &path)).await {
+            Err(error) if image.digest != root && Failure::code_of(&error) == Some(Code::Conflict) => {
+                kept.extend(find(api, repository, &image.digest.parse()?).await?.tags);
+                continue;
+            }
+            sent => sent.with_context(|| format!("cannot delete {repository}@{}", image.digest))?,
+        };
         for platform in platforms {
             match find(api, repository, &platform).await {
                 Ok(platform) if platform.tags.is_empty() && platform.indexes.is_empty() => {
-                    open.push((platform, ""))
+                    open.push(platform)
                 }
                 Ok(platform) => kept.extend(platform.tags),
                 Err(error) if Failure::is_not_found(&error) => {}

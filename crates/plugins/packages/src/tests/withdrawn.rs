@@ -121,25 +121,26 @@ async fn a_clean_up_spares_the_last_copy_of_a_withdrawn_version() {
 #[tokio::test(start_paused = true)]
 async fn a_clean_up_deletes_only_what_the_upstream_serves_at_that_time() {
     let (npm, upstream) = with_upstream().await;
-    let all = ["1.0.0", "2.0.0", "3.0.0", "4.0.0"];
+    let all = ["1.0.0", "2.0.0", "3.0.0", "4.0.0", "5.0.0"];
     offer(&upstream, "a", &all.map(|version| (version, DAY)));
     for version in all {
         npm.get(&format!("team/a/-/a-{version}.tgz")).await.ok();
     }
-    // No client makes the repository see either of these.
-    offer(&upstream, "a", &[("2.0.0", DAY), ("3.0.0", DAY), ("4.0.0", DAY)]);
+    // No client makes the repository see any of these.
+    offer(&upstream, "a", &[("2.0.0", DAY), ("3.0.0", DAY), ("4.0.0", DAY), ("5.0.0", DAY)]);
     upstream.remove("a-2.0.0.tgz");
+    upstream.put("a-4.0.0.tgz", "<html>Please log in</html>");
     let clean_up = async || {
         let rule = json!({ "keep": { "versions": 1, "only": "fetched" } });
         let answer = as_time_passes(npm.call("PUT", "retention", "team", rule)).await.text();
         all.map(|version| answer.contains(&format!("a-{version}.tgz")))
     };
     upstream.go_down();
-    assert_eq!(clean_up().await, [false; 4]);
+    assert_eq!(clean_up().await, [false; 5]);
     upstream.recover();
-    assert_eq!(clean_up().await, [false, false, true, false]);
+    assert_eq!(clean_up().await, [false, false, true, false, false]);
     upstream.go_down();
-    for version in ["1.0.0", "2.0.0", "4.0.0"] {
+    for version in ["1.0.0", "2.0.0", "4.0.0", "5.0.0"] {
         npm.get(&format!("team/a/-/a-{version}.tgz")).await.ok();
     }
 }

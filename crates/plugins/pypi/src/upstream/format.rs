@@ -36,9 +36,10 @@ impl Format for Simple {
         description
     }
 
-    /// Only for an import, which has the name of a distribution.
+    /// Only for an import or a clean-up, which have the name of a distribution or of its metadata.
     fn route(&self, request: &Request) -> Result<Target> {
-        let file = request.path.parse::<FileName>().map_err(|error| Error::invalid(error.to_string()))?;
+        let name = request.path.strip_suffix(METADATA).unwrap_or(&request.path);
+        let file = name.parse::<FileName>().map_err(|error| Error::invalid(error.to_string()))?;
         let project = file.project.to_string();
         Ok(Target::File(super::download(&project, &request.path)))
     }

@@ -70,9 +70,9 @@ async fn delete(
     reference: &Reference,
 ) -> Result<Response, Failure> {
     deletes::manifest(call, repository, reference).await?;
-    let extent = match (reference, call.query.get("only_tag")) {
-        (Reference::Digest(digest), Some(only)) => Extent::OnlyTag(*digest, only),
-        (Reference::Tag(_), Some(_)) => return Err(Failure::Parameter("only_tag")),
+    let extent = match (reference, call.query.get("if_tags")) {
+        (Reference::Digest(digest), Some(tags)) => Extent::AsSeen { manifest: *digest, tags: tags.parse()? },
+        (Reference::Tag(_), Some(_)) => return Err(Failure::Parameter("if_tags")),
         (_, None) => Extent::Content,
     };
     if call.query.get("replaced").is_some() {

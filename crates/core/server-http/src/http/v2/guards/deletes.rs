@@ -21,10 +21,13 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// What is deleted, as far as that decides which tags may go.
 #[derive(Clone, Copy)]
-pub(in crate::http::v2) enum Extent<'a> {
+pub(in crate::http::v2) enum Extent {
     Content,
-    /// A manifest that must be in no tagged index, and have no tag but this one. `*` stands for any.
-    OnlyTag(Digest, &'a str),
+    /// A manifest that must be in no tagged index, and have no other tags than those that its client has seen.
+    AsSeen {
+        manifest: Digest,
+        tags: Digest,
+    },
     Repository,
 }
 
@@ -32,10 +35,10 @@ pub(in crate::http::v2) enum Extent<'a> {
 pub(in crate::http::v2) async fn commit<T, F: Future<Output = Result<T, Failure>>>(
     call: &Call<'_>,
     repository: &RepositoryName,
-    extent: Extent<'_>,
+    extent: Extent,
     delete: impl Fn() -> F,
 ) -> Result<T, Failure> {
-    if call.state.guard.can_protect_tags() || matches!(extent, Extent::OnlyTag(..)) {
+    if call.state.guard.can_protect_tags() || matches!(extent, Extent::AsSeen { .. }) {
         premises::limit_deletions(repository, []);
     }
     for _ in 1..ATTEMPTS_MAX {
@@ -44,8 +47,8 @@ pub(in crate::http::v2) async fn commit<T, F: Future<Output = Result<T, Failure>
         let Error::Unchecked(tags) = &**error else { return deleted };
         match extent {
             Extent::Content => names(call, repository, tags).await?,
-            Extent::OnlyTag(manifest, only) => {
-                require_only_tag(call, (repository, &manifest), only, tags).await?;
+            Extent::AsSeen { manifest, tags: seen } => {
+                require_as_seen(call, (repository, &manifest), seen, tags).await?;
                 names(call, repository, tags).await?;
             }
             Extent::Repository => tags_of_repository(call, repository, tags).await?,
@@ -56,16 +59,20 @@ pub(in crate::http::v2) async fn commit<T, F: Future<Output = Result<T, Failure>
 }
 
 /// The tags of attachments go with their image in any case.
-async fn require_only_tag(
+async fn require_as_seen(
     call: &Call<'_>,
     (repository, manifest): (&RepositoryName, &Digest),
-    only: &str,
+    seen: Digest,
     affected: &[Tag],
 ) -> Result<(), Failure> {
     let own = call.registry().tags_of(repository, manifest).await?;
     let attached = call.registry().attached_tags(repository, *manifest).await?;
-    let is_named = |tag: &Tag| own.contains(tag) && (only == "*" || tag.as_str() == only);
-    match affected.iter().find(|tag| !is_named(tag) && !attached.contains(tag)) {
+    if premises::digest_of_tags(own.iter().map(Tag::as_str)) != seen {
+        return Err(Failure::Conflict(format!(
+            "the tags of {repository}@{manifest} have changed meanwhile, so it stays"
+        )));
+    }
+    match affected.iter().find(|tag| !own.contains(tag) && !attached.contains(tag)) {
         Some(tag) => Err(Failure::Conflict(format!("{repository}:{tag} needs the image too, so it stays"))),
         None => Ok(()),
     }
