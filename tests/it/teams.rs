@@ -63,7 +63,7 @@ impl<'a> Person<'a> {
     }
 
     /// Without credentials, the command uses what `login` has remembered.
-    fn output(&self, command: &str) -> Output {
+    pub(crate) fn output(&self, command: &str) -> Output {
         let mut program = self.mesh.command();
         program.args(command.split(' ')).current_dir(self.mesh.path(""));
         program.env("GOSSAMER_ADDRESS", &self.base).env("XDG_CONFIG_HOME", self.mesh.path("home"));

@@ -75,7 +75,7 @@ async fn the_rule_of_a_pattern_spares_immutable_tags_and_an_import_moves_none() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_names_the_images_that_a_pattern_only_seems_to_cover() {
-    let mesh = crate::core().await;
+    let mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await;
     mesh.push("shop", "v1", &image("1")).await;
     let admin = Person::admin(&mesh);
     let said = |pattern: &str| {

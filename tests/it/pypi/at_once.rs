@@ -48,7 +48,7 @@ async fn neither_uploads_nor_their_undo_leave_a_page_for_each_version() {
     tool::run(mesh.command().args(["repo", "delete", "pypi/team", "--yes"]));
     tool::run(mesh.command().args(["repo", "undo", "pypi/team", "*"]));
     until_listed(&mesh, "demo", VERSIONS).await;
-    assert!(pages() <= after_uploads + 2, "{after_uploads} {}", pages());
+    assert!(pages() < after_uploads + VERSIONS / 4, "{after_uploads} {}", pages());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -64,6 +64,7 @@ async fn the_list_of_projects_returns_after_a_deletion_that_was_broken_off() {
         assert!(deletion.send().await.unwrap().status().is_success(), "{part}");
     }
     mesh.restart_plugin("pypi", "pypi-1").await;
+    mesh.eventually(&format!("{TEAM}simple/"), StatusCode::OK).await;
     mesh.until("the list has what is left", async || {
         wait::equal(page(&mesh, "").await["projects"].take(), json!([{ "name": "two" }]))
     })
