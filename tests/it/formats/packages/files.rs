@@ -40,15 +40,13 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
         "gossamer repo set static/shop-releases --minimum-age 3d",
         "kind static, which has no minimum age",
     );
-    world.eventually(
-        "gossamer repo keep static/shop-releases --older-than 1s --only both --dry-run | grep 'tool.tar.gz (fetched)'",
-    );
-
-    assert!(
-        !world
-            .sh("gossamer repo keep static/shop-releases --older-than 1s --only both --dry-run")
-            .contains("latest")
-    );
+    let preview = "gossamer repo keep static/shop-releases --older-than 1s --only both --dry-run";
+    publish("old");
+    world.eventually(&format!("{preview} | grep 'tool.tar.gz (fetched)'"));
+    assert!(!world.sh(preview).contains("latest"));
+    // With other content at the upstream, the stored file is the last copy.
+    publish("");
+    assert!(!world.sh(preview).contains("tool.tar.gz"));
 
     let entries = world
         .get("/api/v1/content/entries?repository=artifacts/static/shop-releases&view=files&directory=v1.2");
