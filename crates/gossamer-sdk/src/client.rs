@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use gossamer_cluster::Cluster;
 use gossamer_events::{LogId, Position, Sequence};
 use gossamer_identity::Identity;
-use gossamer_keep::calls::IF_EXISTS_HEADER;
+use gossamer_keep::calls::{IF_EXISTS_HEADER, IF_UNUSED_HEADER};
 use gossamer_oci::files::{CALLS_HEADER, REPEATED_HEADER};
 use gossamer_oci::push::Step;
 use gossamer_oci::refusal::Code;
@@ -38,6 +38,7 @@ mod reader;
 mod recording;
 pub(crate) mod records;
 mod relay;
+pub(crate) mod rivals;
 mod transport;
 
 pub use contents::TagEntry;
@@ -83,7 +84,8 @@ pub struct RegistryClient {
     transport: Arc<dyn Transport>,
     /// Whether requests are made for the user whose request is being answered.
     is_for_user: bool,
-    creates_repositories: bool,
+    /// A header that states a premise of its writes.
+    condition: Option<&'static str>,
 }
 
 /// One file as an OCI artifact: a manifest with an empty config and one titled layer.
@@ -287,13 +289,13 @@ impl RegistryClient {
         Self {
             transport: Arc::new(mesh::Mesh::new(cluster, identity, tasks)),
             is_for_user: true,
-            creates_repositories: true,
+            condition: None,
         }
     }
 
     /// A registry in this process: `router` answers `/v2`. For tests of plugins.
     pub fn in_process(registry: Router) -> Self {
-        Self { transport: Arc::new(InProcess::new(registry)), is_for_user: true, creates_repositories: true }
+        Self { transport: Arc::new(InProcess::new(registry)), is_for_user: true, condition: None }
     }
 
     /// A client with the plugin's own rights, also while a user's request is being answered.
@@ -308,7 +310,12 @@ impl RegistryClient {
     ///
     /// Use it for what the plugin derives or fetches, so that work in progress does not bring back a deleted repository.
     pub fn if_exists(&self) -> Self {
-        Self { creates_repositories: false, ..self.clone() }
+        Self { condition: Some(IF_EXISTS_HEADER), ..self.clone() }
+    }
+
+    /// A client whose write of a snapshot's mark is refused with 409 if the repository has content.
+    pub(crate) fn if_unused(&self) -> Self {
+        Self { condition: Some(IF_UNUSED_HEADER), ..self.clone() }
     }
 
     /// Streams `content` into the registry as one artifact and tags it. `Ok` means that it is durable.
@@ -553,11 +560,17 @@ impl RegistryClient {
         let delegation = if self.is_for_user { Delegation::current() } else { Delegation::default() };
         delegation.attach(request.headers_mut());
         clean_up::mark_without_quota(request.headers_mut());
-        if !self.creates_repositories {
-            request.headers_mut().insert(IF_EXISTS_HEADER, HeaderValue::from_static("1"));
+        if let Some(condition) = self.condition {
+            request.headers_mut().insert(condition, HeaderValue::from_static("1"));
+        }
+        if !request.method().is_safe() {
+            rivals::attach(request.headers_mut());
         }
         gossamer_node::traces::propagate(request.headers_mut());
-        self.transport.send(core, request).await.inspect(|answer| delegation.observe(answer.headers()))
+        let answer = self.transport.send(core, request).await?;
+        delegation.observe(answer.headers());
+        rivals::observe(answer.headers());
+        Ok(answer)
     }
 
     async fn send_in_time(

@@ -49,6 +49,8 @@ pub use checksum::{Checksum, InvalidChecksum, Verifier};
 pub use client::clean_up::without_quota;
 #[doc(hidden)]
 pub use client::records::{CoreStep, records_epoch};
+#[doc(hidden)]
+pub use client::rivals::NameCheck;
 pub use client::{
     Artifact, ClientError, Deleted, Image, Precondition, Pushed, RegistryClient, TagEntry, Tagged,
     TransportError,

@@ -32,6 +32,7 @@ pub use self::newest::{Item, Newest};
 #[doc(hidden)]
 pub use self::retention::keep_rule;
 use self::schedule::Schedule;
+use crate::NameCheck;
 use crate::beskar::{Answer, ApiError, Parameters, required};
 use crate::layout::{AnyRepository, Layout, Repository};
 use crate::{Context, CoreStep, Effect, Event, Manifest, RepositoryName, Tag, TagEntry};
@@ -448,8 +449,12 @@ async fn promote(State(this): Shared, Parameters(fields, _): Parameters<Fields>)
         return Err(ApiError::InvalidArgument("fetched applies only to a snapshot".to_owned()));
     }
     let (source, target) = this.source_and_target(&fields)?;
-    let selection = this.select(&source, &target, &fields).await?;
-    let ((copied, present), brought) = this.promote(&source, &target, &fields, selection.as_deref()).await?;
+    let promoting = NameCheck::run(|| async {
+        let selection = this.select(&source, &target, &fields).await?;
+        let promoted = this.promote(&source, &target, &fields, selection.as_deref()).await?;
+        Ok::<_, ApiError>((selection, promoted))
+    });
+    let (selection, ((copied, present), brought)) = promoting.await?;
     let mut answer = vec![("copied", json!(copied)), ("present", json!(present))];
     answer.extend(brought.fields(selection.as_ref().and_then(|selection| selection.warning())));
     if let Some(selection) = selection {

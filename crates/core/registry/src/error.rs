@@ -61,6 +61,12 @@ pub enum Error {
     /// The request must not create the repository.
     #[error("{0} has been deleted")]
     Deleted(String),
+    /// It was to become a snapshot.
+    #[error("{0} exists: give the snapshot a new name")]
+    Used(String),
+    /// See [`crate::premises::NoRival`].
+    #[error("{0} has been published or fetched elsewhere at the same moment: try again")]
+    Rival(String),
     /// A released name keeps its digest, whoever asks.
     #[error("{0}")]
     NameTaken(Box<NameTaken>),

@@ -5,6 +5,11 @@
 //! environment selects the action: `GOSSAMER_FAILPOINT=publish.rename:3:kill` kills the process when it reaches that
 //! place for the third time. `full`, `read-only` and `broken` make the step fail with the corresponding error of the
 //! disk.
+//!
+//! With `GOSSAMER_HOLD=SOCKET`, a test can also hold a request before and after each of its commits, and let others
+//! pass meanwhile.
+
+use crate::catalog::Change;
 
 /// All places, in the order in which a push reaches them. The crash test covers each of them.
 #[cfg(all(feature = "failpoints", debug_assertions))]
@@ -44,21 +49,47 @@ pub(crate) const fn failpoint(_place: &'static str) -> std::io::Result<()> {
 }
 
 #[cfg(all(feature = "failpoints", debug_assertions))]
-pub(crate) use armed::failpoint;
+pub(crate) use armed::{Hold, failpoint};
+
+/// Nothing is held in this build.
+#[cfg(not(all(feature = "failpoints", debug_assertions)))]
+pub(crate) struct Hold;
+
+#[cfg(not(all(feature = "failpoints", debug_assertions)))]
+impl Hold {
+    pub(crate) const fn of(_change: &Change) -> Self {
+        Self
+    }
+
+    pub(crate) fn at(&self, _place: &str) -> std::future::Ready<()> {
+        std::future::ready(())
+    }
+}
 
 #[cfg(all(feature = "failpoints", debug_assertions))]
 mod armed {
     use std::io;
+    use std::path::PathBuf;
     use std::sync::LazyLock;
     use std::sync::atomic::{AtomicU64, Ordering};
 
     use rustix::io::Errno;
     use rustix::process::{Signal, getpid, kill_process};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::UnixStream;
+
+    use super::Change;
 
     const VARIABLE: &str = "GOSSAMER_FAILPOINT";
 
     static PLAN: LazyLock<Option<Plan>> = LazyLock::new(|| Plan::parse(&std::env::var(VARIABLE).ok()?));
     static SEEN: AtomicU64 = AtomicU64::new(0);
+
+    static HOLD_SOCKET: LazyLock<Option<PathBuf>> =
+        LazyLock::new(|| std::env::var_os("GOSSAMER_HOLD").map(PathBuf::from));
+
+    /// What a change is about, if a test can hold it.
+    pub(crate) struct Hold(Option<String>);
 
     /// What to do once: the place, the number of the visit, and the action.
     struct Plan {
@@ -87,6 +118,28 @@ mod armed {
                 #[expect(clippy::disallowed_methods, reason = "the process is ending")]
                 std::thread::park();
             },
+        }
+    }
+
+    impl Hold {
+        /// A blob alone is nothing that a rule protects, and the upkeep of the catalog is nobody's request.
+        pub(crate) fn of(change: &Change) -> Self {
+            if HOLD_SOCKET.is_none() || matches!(change, Change::LinkBlob(_) | Change::MountBlob(_)) {
+                return Self(None);
+            }
+            let is_held = matches!(
+                change,
+                Change::Resources { .. } | Change::ForgetReleased { .. } | Change::Deleted(_)
+            );
+            Self(change.repository().map(ToString::to_string).or(is_held.then(String::new)))
+        }
+
+        /// Says where the request is, and waits until the test closes the connection. Mostly nobody listens.
+        pub(crate) async fn at(&self, place: &str) {
+            let (Some(socket), Self(Some(repository))) = (&*HOLD_SOCKET, self) else { return };
+            let Ok(mut test) = UnixStream::connect(socket).await else { return };
+            let _closed = test.write_all(format!("{place} {repository}\n").as_bytes()).await;
+            let _closed = test.read_u8().await;
         }
     }
 

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::catalog::{Catalog, Change, NewFiles, Stamp};
 pub use crate::model::{FileError, Move, Precondition, Put, Transaction, Write, Written};
+use crate::quota::{Content, Limit};
 use crate::{Error, Registry, StoredManifest};
 
 /// How long a call itself fills an incomplete list before it gives up.
@@ -82,14 +83,13 @@ impl Registry {
         }
         let repository = repository.clone();
         self.query(move |catalog| {
-            let added = added_usage(catalog, &repository, &tags, counted)?.plus(besides);
             let mut grown = growth.clone();
             for limit in limits {
-                let quota = &limit.quota;
-                let total = added.plus(growth.get(&quota.label()).copied().unwrap_or_default());
+                let added = added_usage(catalog, (&limit, &repository), &tags, counted.clone())?;
+                let total = added.plus(besides).plus(growth.get(&limit.key()).copied().unwrap_or_default());
                 let used = catalog.limited_usage(&limit)?;
-                quota.check(&used, &used.plus(total))?;
-                grown.insert(quota.label(), total);
+                limit.quota.check(&used, &used.plus(total))?;
+                grown.insert(limit.key(), total);
             }
             Ok(grown)
         })
@@ -209,23 +209,42 @@ impl Registry {
     }
 }
 
+/// Whether the content would take no further room in this repository.
+pub(crate) fn is_counted(
+    catalog: &dyn Catalog,
+    (limit, repository): (&Limit, &RepositoryName),
+    content: Content,
+) -> Result<bool, Error> {
+    match (&limit.team, content) {
+        (Some(team), _) => catalog.team_holds(&team.names(), content),
+        (None, Content::Blob(digest)) => catalog.is_linked(repository, &digest),
+        (None, Content::Manifest(digest)) => {
+            Ok(catalog.manifest_digest(repository, &digest.into())?.is_some())
+        }
+    }
+}
+
 fn added_usage(
     catalog: &dyn Catalog,
-    repository: &RepositoryName,
+    (limit, repository): (&Limit, &RepositoryName),
     tags: &[(Option<Tag>, Arc<StoredManifest>)],
     mut counted: BTreeSet<Digest>,
 ) -> Result<Usage, Error> {
-    let lacks = |reference| Ok::<_, Error>(catalog.manifest_digest(repository, &reference)?.is_none());
+    let mut is_new = |content: Content| {
+        Ok::<_, Error>(
+            counted.insert(content.digest()) && !is_counted(catalog, (limit, repository), content)?,
+        )
+    };
     let mut added = Usage::default();
     for (tag, stored) in tags {
         if let Some(tag) = tag {
-            added.tags += u64::from(lacks(tag.clone().into())?);
+            added.tags += u64::from(catalog.manifest_digest(repository, &tag.clone().into())?.is_none());
         }
-        if counted.insert(stored.digest) && lacks(stored.digest.into())? {
+        if is_new(Content::Manifest(stored.digest))? {
             added = added.plus(Usage { bytes: stored.content.len() as u64, manifests: 1, tags: 0 });
         }
         for blob in stored.manifest.blobs() {
-            if counted.insert(blob.digest) && !catalog.is_linked(repository, &blob.digest)? {
+            if is_new(Content::Blob(blob.digest))? {
                 added.bytes = added.bytes.saturating_add(blob.size);
             }
         }

@@ -1,6 +1,8 @@
 //! Stores resources such as users and teams with the registry, so that they are shared, moved and backed up like the
 //! rest. Also keeps the history of who did what, and tells what repositories use.
 
+use std::collections::BTreeMap;
+
 use gossamer_events::Sequence;
 use tokio::sync::Mutex;
 
@@ -101,6 +103,22 @@ impl Registry {
     /// The next repositories in the order of their names; empty at the end.
     pub async fn usage_rows(&self, after: String) -> Result<Vec<UsageRow>, Error> {
         self.in_turn(&USAGE_TURN, move |catalog| catalog.usage_rows(&after)).await
+    }
+
+    /// For each team that is wanted, the bytes that its repositories count more than once between them.
+    pub async fn duplicate_bytes(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<BTreeMap<String, u64>, Error> {
+        let mut duplicates = BTreeMap::new();
+        for (team, share) in self.team_shares().all() {
+            if is_wanted(team.as_str()) {
+                let names = share.names();
+                let bytes = self.in_turn(&USAGE_TURN, move |catalog| catalog.duplicate_bytes(&names)).await?;
+                duplicates.insert(team.to_string(), bytes);
+            }
+        }
+        Ok(duplicates)
     }
 
     /// The free space on the disk that has the blobs; `None` if they are in a bucket, or the disk does not tell.

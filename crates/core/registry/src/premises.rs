@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+pub use gossamer_keep::rivals::{HEAD_HEADER, NO_RIVAL_HEADER, NoRival, RIVAL_HEADER};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 
 use crate::audit::Requester;
@@ -24,14 +25,28 @@ pub(crate) struct Premise {
     /// The repository of which it is a part exists.
     pub(crate) exists: bool,
     pub(crate) is_no_snapshot: bool,
+    /// It holds the marks of a repository that has no content.
+    pub(crate) is_unused: bool,
+    pub(crate) no_rival: Option<Arc<NoRival>>,
     /// The only tags that a deletion may remove or leave incomplete. None if it may do so with any.
     pub(crate) deletable: Option<Arc<BTreeSet<Tag>>>,
 }
 
+/// The premises that a request states itself.
+#[derive(Debug, Default)]
+pub struct Stated {
+    /// It must not create a repository.
+    pub if_exists: bool,
+    /// See [`rely_on_unused`].
+    pub if_unused: bool,
+    pub no_rival: Option<NoRival>,
+}
+
 impl Premises {
-    /// `only_if_exists` is for a request that must not create a repository.
-    pub fn new(only_if_exists: bool) -> Self {
-        Self { for_all: Premise { exists: only_if_exists, ..Premise::default() }, ..Self::default() }
+    pub fn new(Stated { if_exists, if_unused, no_rival }: Stated) -> Self {
+        let no_rival = no_rival.map(Arc::new);
+        let for_all = Premise { exists: if_exists, is_unused: if_unused, no_rival, ..Premise::default() };
+        Self { for_all, ..Self::default() }
     }
 
     pub(crate) fn of(&self, repository: &RepositoryName) -> Premise {
@@ -46,6 +61,17 @@ impl Premises {
 /// The current request's changes in the repository fail with [`Error::Snapshot`](crate::Error::Snapshot) once it is one.
 pub fn rely_on_no_snapshot(repository: &RepositoryName) {
     update(repository, |premise| premise.is_no_snapshot = true);
+}
+
+/// While it is so, the current request's changes of a snapshot's marks fail with [`Error::Used`](crate::Error::Used) if
+/// the snapshot has content.
+pub fn rely_on_unused(marks: &RepositoryName, is_so: bool) {
+    update(marks, |premise| premise.is_unused = is_so);
+}
+
+/// The current request's changes in the part fail with [`Error::Rival`](crate::Error::Rival) unless this holds.
+pub fn rely_on_no_rival(part: &RepositoryName, condition: NoRival) {
+    update(part, |premise| premise.no_rival = Some(Arc::new(condition)));
 }
 
 /// The current request's deletions in the repository fail with [`Error::Unchecked`](crate::Error::Unchecked) if they

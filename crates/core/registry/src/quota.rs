@@ -5,8 +5,8 @@ pub(crate) mod teams;
 
 use std::sync::{Arc, PoisonError, RwLock};
 
-use gossamer_oci::RepositoryName;
 pub(crate) use gossamer_oci::files::check::Usage;
+use gossamer_oci::{Digest, RepositoryName};
 use serde::Deserialize;
 
 use crate::Error;
@@ -47,6 +47,13 @@ pub(crate) struct Limit {
     pub(crate) team: Option<TeamLimit>,
 }
 
+/// What takes room in a repository.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Content {
+    Blob(Digest),
+    Manifest(Digest),
+}
+
 /// What one repository stores, and how often that was downloaded.
 #[derive(Clone, Debug)]
 pub struct UsageRow {
@@ -79,6 +86,25 @@ impl Quotas {
 
     pub(crate) fn set_teams(&self, teams: TeamShares) {
         *self.teams.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(teams);
+    }
+}
+
+// === impl Limit ===
+
+impl Limit {
+    /// Its key in a `Growth`. A team and a configured quota can have the same name.
+    pub(crate) fn key(&self) -> String {
+        let label = self.quota.label();
+        if self.team.is_some() { format!("team:{label}") } else { label }
+    }
+}
+
+// === impl Content ===
+
+impl Content {
+    pub(crate) fn digest(self) -> Digest {
+        let (Self::Blob(digest) | Self::Manifest(digest)) = self;
+        digest
     }
 }
 

@@ -12,7 +12,9 @@ use crate::audit::Requester;
 use crate::blobs::sink::{Refusal, Room, Sink};
 use crate::catalog::{Change, UploadRow};
 use crate::failpoint::failpoint;
+use crate::files::is_counted;
 use crate::model::{Upload, UploadId};
+use crate::quota::Content;
 use crate::registry::sessions::Session;
 use crate::{Cause, Error, Registry, blocking};
 
@@ -207,8 +209,8 @@ impl Registry {
         Sink::new(path, held).take(body, room, Some(self)).await
     }
 
-    /// How many bytes may be received, if the span starts at `offset`. Quotas do not count a blob that the repository
-    /// already has.
+    /// How many bytes may be received, if the span starts at `offset`. A blob that a quota counts already
+    /// needs no room in it.
     pub(crate) async fn room(
         &self,
         (repository, digest): (&RepositoryName, Option<&Digest>),
@@ -223,9 +225,10 @@ impl Registry {
             let quota = limited.quota.clone();
             let Some(limit) = quota.bytes else { continue };
             if let Some(digest) = digest.copied() {
-                let repository = repository.clone();
-                if self.query(move |catalog| catalog.is_linked(&repository, &digest)).await? {
-                    break;
+                let (limited, repository) = (limited.clone(), repository.clone());
+                let blob = Content::Blob(digest);
+                if self.query(move |catalog| is_counted(catalog, (&limited, &repository), blob)).await? {
+                    continue;
                 }
             }
             let used = self.query(move |catalog| catalog.limited_usage(&limited)).await?;

@@ -7,10 +7,11 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::post;
 use axum::{Json, Router};
 use gossamer_guards::calls::{
-    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, NAME_PATH, NameQuery, ORIGIN_PATH, OriginQuery, VERDICTS_PATH,
-    VerdictQuery, Verdicts,
+    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, NAME_PATH, NameAnswer, NameQuery, ORIGIN_PATH, OriginQuery,
+    VERDICTS_PATH, VerdictQuery, Verdicts,
 };
 use gossamer_guards::{Advisory, ecosystems};
+use gossamer_sdk::NameCheck;
 
 use super::Shared;
 use super::api::Failure;
@@ -29,15 +30,17 @@ pub(super) fn router() -> Router<Arc<Shared>> {
 async fn name(
     State(host): State<Arc<Shared>>,
     Json(NameQuery { repository, package, version, file }): Json<NameQuery>,
-) -> Result<Json<Option<String>>, Failure> {
+) -> Result<Json<NameAnswer>, Failure> {
     // Such a name has neither an upstream nor a group.
-    let Ok(repository) = host.repository(&repository) else { return Ok(Json(None)) };
+    let Ok(repository) = host.repository(&repository) else { return Ok(Json(NameAnswer::default())) };
     let mut arriving = File::new("", host.spelled(&package), version);
     if let Some((name, digest)) = file {
         arriving.name = name;
         arriving.checksums.insert(digest.algorithm().as_str().to_owned(), digest.hex());
     }
-    Ok(Json(host.refusal_of_copy(&repository, &arriving).await?))
+    let check = NameCheck::begin();
+    let refusal = check.clone().scope(host.refusal_of_copy(&repository, &arriving)).await?;
+    Ok(Json(NameAnswer { refusal, rivals: check.repositories() }))
 }
 
 async fn origin(

@@ -9,8 +9,8 @@ use axum::http::Method;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use futures::FutureExt as _;
-use gossamer_sdk::TaskScope;
 use gossamer_sdk::files::calls::supplied::Serve;
+use gossamer_sdk::{NameCheck, TaskScope};
 use percent_encoding::percent_decode_str;
 use tracing::warn;
 
@@ -171,7 +171,8 @@ impl Shared {
             let lookup = Lookup::new(&download.package, view.clone(), None);
             return self.index(repository, &lookup, &request.url).boxed().await?.answer(&head.headers);
         }
-        let answer = tokio::time::timeout(WAIT, self.send_file(repository, download, head)).await;
+        let sending = NameCheck::run(|| self.send_file(repository, download, head));
+        let answer = tokio::time::timeout(WAIT, sending).await;
         answer.unwrap_or_else(|_| self.wait_again(request))
     }
 

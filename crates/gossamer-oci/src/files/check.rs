@@ -48,7 +48,7 @@ impl Check {
     }
 }
 
-/// What copies would add to each quota, by the name below which it applies.
+/// What copies would add to each quota, by the name below which it applies, or by `team:NAME`.
 pub type Growth = BTreeMap<String, Usage>;
 
 /// What a set of repositories stores.

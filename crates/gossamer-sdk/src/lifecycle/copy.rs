@@ -398,11 +398,15 @@ impl AnyLifecycle {
             registry.check_room(&marks, usage, checked).await?;
         }
         if !is_continued {
-            // Again, since what is uploaded during the check would be deleted.
+            let exists = || Err(ApiError::AlreadyExists(target.to_string()));
             if self.has_tags(target).await? {
-                return Err(ApiError::AlreadyExists(target.to_string()));
+                return exists();
             }
-            BEGUN.write(registry, &marks, &mark, Precondition::Nothing).await?;
+            // What was uploaded meanwhile would be deleted.
+            if let Err(error) = BEGUN.write(&registry.if_unused(), &marks, &mark, Precondition::Nothing).await
+            {
+                return if self.has_tags(target).await? { exists() } else { Err(error) };
+            }
         }
         let mut copied = 0;
         for _ in 0..INDEX_WAITS_MAX {

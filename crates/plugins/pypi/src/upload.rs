@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use axum::extract::Request;
 use gossamer_format::embedded::{GROUP, PUBLISHED, stated_time};
-use gossamer_sdk::{Chain, ClientError, Precondition, Reference};
+use gossamer_sdk::{Chain, ClientError, NameCheck, Precondition, Reference};
 use pep440_rs::Version;
 use time::OffsetDateTime;
 use tracing::{info, warn};
@@ -54,17 +54,7 @@ impl Pypi {
         let present = self.find(&place, &name, &content).await?;
         if present.is_none() {
             self.require_retained(&place, &name).await?;
-            self.require_unused(&place, &name, &content).await?;
-            self.require_one_spelling(&place, &name, &content).await?;
-            self.upstreams
-                .proxy
-                .admit_name(
-                    place.repository.as_str(),
-                    place.project.as_str(),
-                    &[upstream::format::arriving(&name, &content.digest)],
-                    &through,
-                )
-                .await?;
+            self.admit(&place, &name, &content, &through).await?;
         }
         let storing = async {
             let (file, inspected) = inspect::inspect(file, size, &name).await?;
@@ -76,9 +66,11 @@ impl Pypi {
                 // Other files may have come and gone while this one was being stored.
                 let lock = self.publishing.of(place.registry().as_str());
                 let _guard = lock.lock().await;
-                self.require_unused(&place, &file.name, &file.content).await?;
-                self.require_one_spelling(&place, &file.name, &file.content).await?;
-                self.publish(&place, &file).await?;
+                let publishing = NameCheck::run(|| async {
+                    self.admit(&place, &file.name, &file.content, &through).await?;
+                    self.publish(&place, &file).await
+                });
+                publishing.await?;
                 info!(%place, file = %file.name, size, "Uploaded");
             }
             (Ok(_), Some(_)) => {
@@ -91,6 +83,20 @@ impl Pypi {
             (Err(error), _) => return Err(error),
         }
         Ok(())
+    }
+
+    async fn admit(
+        &self,
+        place: &Place,
+        name: &FileName,
+        content: &Blob,
+        through: &str,
+    ) -> Result<(), ApiError> {
+        self.require_unused(place, name, content).await?;
+        self.require_one_spelling(place, name, content).await?;
+        let arriving = [upstream::format::arriving(name, &content.digest)];
+        let (repository, project) = (place.repository.as_str(), place.project.as_str());
+        Ok(self.upstreams.proxy.admit_name(repository, project, &arriving, through).await?)
     }
 
     /// Refuses other content under the name of a deleted file. The status is PyPI's, since twine may skip a 409.

@@ -183,7 +183,7 @@ async fn push_lists(
     let pushing =
         List::ALL.into_iter().zip(receivers).map(async |(list, pieces): (_, mpsc::Receiver<Piece>)| {
             let content = Body::from_stream(ReceiverStream::new(pieces));
-            let pushed = context.registry.push_blob(repository.metadata(), content).await?;
+            let pushed = context.registry.if_exists().push_blob(repository.metadata(), content).await?;
             Ok::<_, PublishError>(Record::of_list((list, codec), pushed, now))
         });
     let ((), records) = futures::try_join!(reading, futures::future::try_join_all(pushing))?;
@@ -224,7 +224,7 @@ pub(crate) async fn publish_documents(
     annotations: BTreeMap<String, String>,
     present: Option<(Digest, Manifest)>,
 ) -> Result<(), PublishError> {
-    let (registry, repodata) = (&context.registry, repository.metadata());
+    let (registry, repodata) = (context.registry.if_exists(), repository.metadata());
     let tag: Tag = REPOMD_TAG.parse().map_err(io::Error::other)?;
     let (expected, manifest) = match &present {
         Some((digest, manifest)) => (Precondition::Only(*digest), Some(manifest)),

@@ -56,6 +56,14 @@ pub struct NameQuery {
     pub file: Option<(String, Digest)>,
 }
 
+/// The answer to a [`NameQuery`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct NameAnswer {
+    pub refusal: Option<String>,
+    /// The repositories whose files the answer depends on.
+    pub rivals: Vec<String>,
+}
+
 /// About a file that was published, imported or copied here.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OriginQuery {

@@ -14,6 +14,9 @@ pub const NO_CONTENT_HEADER: &str = "gossamer-no-content";
 /// Marks the writes that must not create their repository, such as an index that is written while that is deleted.
 pub const IF_EXISTS_HEADER: &str = "gossamer-if-exists";
 
+/// Marks the write of a snapshot's first mark, which must find the repository without content.
+pub const IF_UNUSED_HEADER: &str = "gossamer-if-unused";
+
 /// On the push of an image, the time at which it was first pushed elsewhere, as in RFC 3339. A pull of a tag that has this
 /// header is answered with the tag's time in it.
 pub const PUSHED_HEADER: &str = "gossamer-pushed";

@@ -4,6 +4,7 @@
 pub mod calls;
 mod decision;
 mod protection;
+pub mod rivals;
 mod rule;
 #[cfg(test)]
 mod tests;

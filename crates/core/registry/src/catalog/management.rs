@@ -6,7 +6,8 @@ use super::history::{HistoryOf, HistoryRow};
 use super::resources::{ResourceRow, ResourceUpdate, ResourcesVersion};
 use crate::Error;
 use crate::immutable::Protection;
-use crate::quota::{Limit, Usage, UsageRow};
+use crate::quota::teams::TeamNames;
+use crate::quota::{Content, Limit, Usage, UsageRow};
 
 pub(crate) trait ManagementCatalog {
     fn resources_version(&self) -> Result<ResourcesVersion, Error>;
@@ -28,6 +29,12 @@ pub(crate) trait ManagementCatalog {
 
     /// What counts against the limit.
     fn limited_usage(&self, limit: &Limit) -> Result<Usage, Error>;
+
+    /// Whether any of the team's repositories has the content.
+    fn team_holds(&self, names: &TeamNames, content: Content) -> Result<bool, Error>;
+
+    /// The bytes that the team's repositories count more than once between them.
+    fn duplicate_bytes(&self, names: &TeamNames) -> Result<u64, Error>;
 
     /// One slice of all repositories, in the order of their names.
     fn usage_rows(&self, after: &str) -> Result<Vec<UsageRow>, Error>;

@@ -46,6 +46,7 @@ pub(super) struct Recording<'a> {
     writes: Batch<'static>,
     /// Each is written once: PostgreSQL would keep every version of its row until the commit.
     packages: HashMap<Tag, Released>,
+    arrived: BTreeSet<Package>,
     is_empty: bool,
 }
 
@@ -290,10 +291,18 @@ impl Present {
 
 impl<'a> Recording<'a> {
     fn new(part: &'a RepositoryName, at: i64) -> Self {
-        Self { part, at, writes: Batch::default(), packages: HashMap::new(), is_empty: true }
+        Self {
+            part,
+            at,
+            writes: Batch::default(),
+            packages: HashMap::new(),
+            arrived: BTreeSet::new(),
+            is_empty: true,
+        }
     }
 
     fn add(&mut self, Records { file, is_deleted, package }: Records) {
+        self.arrived.extend(file.iter().chain(&package).filter_map(|record| record.package.clone()));
         if let Some(record) = file {
             self.write(&record, !is_deleted);
         }
@@ -316,7 +325,8 @@ impl<'a> Recording<'a> {
         self.is_empty = false;
     }
 
-    pub(super) fn finish(mut self, connection: &Connection) -> sql::Result<()> {
+    /// Returns the packages that have got a file.
+    pub(super) fn finish(mut self, connection: &Connection) -> sql::Result<BTreeSet<Package>> {
         for record in std::mem::take(&mut self.packages).into_values() {
             self.write(&record, true);
         }
@@ -325,7 +335,8 @@ impl<'a> Recording<'a> {
                 ON CONFLICT (repository, key) DO UPDATE SET changed = excluded.changed";
             self.writes.execute(sql, params![self.part.as_str(), WHOLE, self.at]);
         }
-        self.writes.run(connection)
+        self.writes.run(connection)?;
+        Ok(self.arrived)
     }
 }
 

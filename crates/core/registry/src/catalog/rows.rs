@@ -22,7 +22,7 @@ struct Table {
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
 /// and its cores, as do `orphans` and `confirmations`; the tables of what was deleted, whose blobs are
-/// not copied; and `totals`, which are summed again.
+/// not copied; `arrivals`, which only requests in progress need; and `totals` and `duplicates`, which are counted again.
 const TABLES: [Table; 31] = [
     Table {
         name: "repositories",
@@ -173,7 +173,7 @@ pub(crate) fn is_blank(connection: &Connection) -> Result<bool> {
 
 /// Deletes everything except `blobs`.
 pub(crate) fn clear(connection: &Connection) -> Result<()> {
-    for table in ["totals", "deleted_tags", "deleted_manifests"] {
+    for table in ["arrivals", "totals", "duplicates", "deleted_tags", "deleted_manifests"] {
         connection.execute(&format!("DELETE FROM {table}"))?;
     }
     for table in TABLES.iter().rev() {

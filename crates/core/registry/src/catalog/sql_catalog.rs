@@ -24,6 +24,7 @@ use super::{
 };
 use crate::audit::Requester;
 use crate::config::SharedCatalog;
+use crate::failpoint::Hold;
 use crate::immutable::Protection;
 use crate::index::Index;
 use crate::model::{TaggedManifest, UploadId};
@@ -41,6 +42,7 @@ mod management;
 mod read;
 mod readers;
 mod search;
+mod team_usage;
 mod writer;
 
 use continuity::Continuity;
@@ -132,11 +134,15 @@ impl Catalog for SqlCatalog {
         let messages = self.messages.clone();
         let requester = Requester::current();
         let corruption = self.readers.corruption.clone();
+        let hold = Hold::of(&change);
         async move {
+            hold.at("before").await;
             let (answer, answered) = oneshot::channel();
             let message = Message::Apply(Box::new(Job { change, requester, answer }));
             messages.send(message).await.map_err(|_| Error::Closed)?;
-            answered.await.map_err(|_| Error::Closed)?.inspect_err(|error| corruption.note(error))
+            let applied = answered.await.map_err(|_| Error::Closed)?;
+            hold.at("after").await;
+            applied.inspect_err(|error| corruption.note(error))
         }
         .boxed()
     }

@@ -84,7 +84,7 @@ impl Registry {
         for (repository, bytes) in self.query(move |catalog| catalog.deleted_bytes(replaced)).await? {
             for limit in self.inner.quotas.of(&repository) {
                 let Some(most) = limit.quota.bytes else { continue };
-                let share = shares.entry((limit.team.is_some(), limit.quota.label())).or_default();
+                let share = shares.entry(limit.key()).or_default();
                 share.limit = share.limit.max(most);
                 share.bytes += bytes;
                 share.repositories.push(repository.clone());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gossamer_oci::{Digest, Tag};
 use serde_json::{Value, json};
 
-use super::{Premises, limit_deletions, rely_on_no_snapshot};
+use super::{Premises, Stated, limit_deletions, rely_on_no_snapshot};
 use crate::Error;
 use crate::audit::Requester;
 use crate::immutable::ImmutableRules;
@@ -119,8 +119,11 @@ async fn derived_content_creates_a_part_only_while_its_repository_has_another() 
     let fixture = Fixture::new().await;
     let store_index = async || {
         let (part, digest) = (name("artifacts/notes/shop/index"), Digest::sha256(b"index"));
-        request(Premises::new(true), fixture.registry.put_blob(&part, "ada", &digest, body_of(b"index")))
-            .await
+        request(
+            Premises::new(Stated { if_exists: true, ..Stated::default() }),
+            fixture.registry.put_blob(&part, "ada", &digest, body_of(b"index")),
+        )
+        .await
     };
     fixture.image("artifacts/notes/shop/nested/files", "a", b"a").await;
     fixture.image("artifacts/notes/shop-2/files", "a", b"a").await;

@@ -1,6 +1,7 @@
 //! Which team owns a repository, and what counts against that team's quota.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::ops::Bound;
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,8 +20,12 @@ const FORMATS_HOLD: Duration = Duration::seconds(2);
 /// Repositories that a team owns: the pattern of a rule, in a form for which overlaps and sums can be worked out.
 ///
 /// It is kept as what each of their names begins with, once a slash is appended to the name.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OwnedNames(String);
+
+/// All that one team owns.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TeamNames(Vec<OwnedNames>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -80,9 +85,7 @@ impl FromStr for OwnedNames {
 
 impl OwnedNames {
     pub fn contains(&self, repository: &str) -> bool {
-        let name = format!("{repository}/");
-        let in_every_format = split_format(&name).map(|(_, within)| format!("{OF_EVERY_FORMAT}{within}"));
-        name.starts_with(&self.0) || in_every_format.is_some_and(|name| name.starts_with(&self.0))
+        spellings(repository).any(|name| name.starts_with(&self.0))
     }
 
     pub fn overlaps(&self, other: &Self) -> bool {
@@ -110,6 +113,63 @@ fn split_format(name: &str) -> Option<(&str, &str)> {
     name.strip_prefix(OF_FORMATS)?.split_once('/')
 }
 
+/// The texts that begin with the start of the [`OwnedNames`] which contain this repository.
+pub(crate) fn spellings(repository: &str) -> impl Iterator<Item = String> {
+    let name = format!("{repository}/");
+    let in_every_format = split_format(&name).map(|(_, within)| format!("{OF_EVERY_FORMAT}{within}"));
+    std::iter::once(name).chain(in_every_format)
+}
+
+// === impl TeamNames ===
+
+impl TeamNames {
+    /// Reads what `Display` writes.
+    pub(crate) fn from_stored(text: &str) -> Self {
+        Self(text.split_whitespace().map(|start| OwnedNames(start.to_owned())).collect())
+    }
+
+    pub(crate) fn contains(&self, repository: &str) -> bool {
+        self.0.iter().any(|owned| owned.contains(repository))
+    }
+
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        self.0.iter().any(|one| other.0.iter().any(|other| one.overlaps(other)))
+    }
+
+    /// What the [`spellings`] of its repositories begin with.
+    pub(crate) fn starts(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|OwnedNames(start)| start.as_str())
+    }
+
+    /// What the names of its repositories begin with, given the formats that have any.
+    pub(crate) fn starts_in(&self, formats: &BTreeSet<String>) -> Vec<String> {
+        let mut starts = Vec::new();
+        for start in self.starts() {
+            match start.strip_prefix(OF_EVERY_FORMAT) {
+                Some(name) => {
+                    starts.extend(formats.iter().map(|format| format!("{OF_FORMATS}{format}/{name}")))
+                }
+                None => starts.push(start.to_owned()),
+            }
+        }
+        starts
+    }
+}
+
+impl fmt::Display for TeamNames {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Vec::from_iter(self.starts()).join(" "))
+    }
+}
+
+// === impl TeamShare ===
+
+impl TeamShare {
+    pub(crate) fn names(&self) -> TeamNames {
+        TeamNames(self.owned.clone())
+    }
+}
+
 // === impl TeamShares ===
 
 impl TeamShares {
@@ -129,8 +189,12 @@ impl TeamShares {
                 self.by_start.range::<str, _>((Bound::Unbounded, Bound::Included(name.as_str())));
             earlier.next_back().filter(|(start, _)| name.starts_with(*start)).map(|(_, share)| share)
         };
-        let in_every_format = || find(format!("{OF_EVERY_FORMAT}{}/", split_format(repository)?.1));
-        find(format!("{repository}/")).or_else(in_every_format)
+        spellings(repository).find_map(find)
+    }
+
+    /// Each team that owns anything.
+    pub(crate) fn all(&self) -> BTreeMap<&RepositoryName, &TeamShare> {
+        self.by_start.values().map(|share| (&share.team, &**share)).collect()
     }
 
     pub(super) fn has_quotas(&self) -> bool {
@@ -169,16 +233,11 @@ impl TeamLimit {
         let mut known = lock();
         let (_, formats) = known.get_or_insert_with(|| (now, BTreeSet::new()));
         formats.extend(self.format.iter().map(ToString::to_string));
-        let mut starts = Vec::new();
-        for OwnedNames(start) in &self.share.owned {
-            match start.strip_prefix(OF_EVERY_FORMAT) {
-                Some(name) => {
-                    starts.extend(formats.iter().map(|format| format!("{OF_FORMATS}{format}/{name}")))
-                }
-                None => starts.push(start.clone()),
-            }
-        }
-        Ok(starts)
+        Ok(self.names().starts_in(formats))
+    }
+
+    pub(crate) fn names(&self) -> TeamNames {
+        self.share.names()
     }
 }
 

@@ -77,6 +77,9 @@ impl Activity {
             }
             rows = registry.usage_rows(last.name.to_string()).await?;
         }
+        for (team, duplicates) in registry.duplicate_bytes(|team| sample.teams.contains_key(team)).await? {
+            sample.teams.entry(team).and_modify(|bytes| *bytes = bytes.saturating_sub(duplicates));
+        }
         let Some(cursor) = registry.history_cursor().await? else { return Ok(()) };
         let record = serde_json::json!(sample).to_string();
         let entry = HistoryEntry {

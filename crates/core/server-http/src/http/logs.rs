@@ -8,6 +8,8 @@ use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
 use gossamer_node::traces::without_secrets;
 use gossamer_registry::audit::Requester;
+use gossamer_registry::clean_up::calls::{IF_EXISTS_HEADER, IF_UNUSED_HEADER, NO_CONTENT_HEADER};
+use gossamer_registry::premises::{NO_RIVAL_HEADER, Premises, Stated};
 use gossamer_server_access::access::{Delegation, Principal, Restrictions};
 use gossamer_server_base::extensions::ClientAddress;
 use gossamer_server_base::headers::GOSSAMER_SEQUENCE;
@@ -51,6 +53,7 @@ pub(super) fn client(extensions: &Extensions) -> Option<SocketAddr> {
 pub(super) fn requester(request: &Request, delegation: Option<&Delegation>) -> Option<Requester> {
     let principal = request.extensions().get::<Principal>().filter(|_| !request.method().is_safe())?;
     let user = delegation.map_or(principal, Delegation::user);
+    let headers = request.headers();
     Some(Requester {
         principal: principal.name().into_owned(),
         user: user.name().into_owned(),
@@ -58,11 +61,12 @@ pub(super) fn requester(request: &Request, delegation: Option<&Delegation>) -> O
         client: delegation.map_or(client(request.extensions()), Delegation::client),
         method: request.method().to_string(),
         path: request.uri().path().to_owned(),
-        adds_no_content: matches!(principal, Principal::Plugin(_))
-            && request.headers().contains_key(gossamer_registry::clean_up::calls::NO_CONTENT_HEADER),
-        premises: gossamer_registry::premises::Premises::new(
-            request.headers().contains_key(gossamer_registry::clean_up::calls::IF_EXISTS_HEADER),
-        ),
+        adds_no_content: matches!(principal, Principal::Plugin(_)) && headers.contains_key(NO_CONTENT_HEADER),
+        premises: Premises::new(Stated {
+            if_exists: headers.contains_key(IF_EXISTS_HEADER),
+            if_unused: headers.contains_key(IF_UNUSED_HEADER),
+            no_rival: headers.get(NO_RIVAL_HEADER).and_then(|text| text.to_str().ok()?.parse().ok()),
+        }),
     })
 }
 

@@ -14,6 +14,7 @@ impl Group {
         if matches!(download.source, Source::Listing) {
             return Err(Self::unsupported());
         }
+        self.note_rivals();
         as_plugin(async {
             let package = self.package_of(download).await?;
             let download = &self.with_package(download, &package);

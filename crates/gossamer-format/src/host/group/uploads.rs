@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gossamer_sdk::NameCheck;
 use gossamer_settings::HidingUploads;
 use tracing::warn;
 
@@ -53,6 +54,7 @@ impl Shared {
             )));
         }
         let groups = self.groups_with(repository, package).await?;
+        groups.iter().for_each(Group::note_rivals);
         let mut warning = None;
         if !as_plugin(self.is_local(repository, package)).await? {
             warning = self.admit_new_name(repository, package, &groups).await?;
@@ -76,6 +78,7 @@ impl Shared {
         let package = file.package.as_str();
         as_plugin(async {
             let groups = self.groups_with(repository, package).await?;
+            groups.iter().for_each(Group::note_rivals);
             if !self.is_local(repository, package).await? {
                 let losses = self.losses(repository, package, &groups).await?;
                 if losses.iter().any(|loss| loss.rule == HidingUploads::Refuse) {
@@ -325,6 +328,11 @@ impl Shared {
 }
 
 impl Group {
+    /// What is decided about a name no longer holds once a member gets a file of it.
+    pub(super) fn note_rivals(&self) {
+        NameCheck::reads(self.members.iter().map(|member| member.repository.as_str()));
+    }
+
     fn rule_for(&self, publisher: &Settings) -> HidingUploads {
         publisher.hiding_uploads.or(self.settings.hiding_uploads).unwrap_or(HidingUploads::Refuse)
     }

@@ -6,7 +6,7 @@ use futures::FutureExt as _;
 use gossamer_egress::Reporter;
 use gossamer_sdk::Code;
 use gossamer_sdk::files::calls::Expected;
-use gossamer_sdk::{Digest, RepositoryName};
+use gossamer_sdk::{Digest, NameCheck, RepositoryName};
 use reqwest::StatusCode;
 use tracing::info;
 
@@ -17,6 +17,7 @@ use super::served::Pin;
 use super::status::Topic;
 use super::waiting::Fallback;
 use super::{Remote, misses, oci, vanished};
+use crate::host::requests::late;
 use crate::host::row::Row;
 use crate::host::scratch::Weighed;
 use crate::{Content, Download, Error, File, Format, Kind, Result, Source};
@@ -41,6 +42,8 @@ struct Pull<'a> {
     stored: Option<Row>,
     /// Whether the client gets nothing before the file is stored and judged.
     is_held: bool,
+    /// By which the request has found that the name is the upstream's.
+    check: Option<NameCheck>,
 }
 
 /// What the upstream calls the stored content of a file that changes.
@@ -128,11 +131,12 @@ impl Remote {
         let flights = &self.host.proxy.files;
         let flight = format!("{what} {} {is_held}{}", download.package, self.age_key());
         let download = download.clone();
+        let check = NameCheck::current();
         let result = self.obtain(flights, &flight, fallback, move |remote, reporter| {
             async move {
                 let _turn = remote.turn("files", fallback).await;
                 let stored = remote.fetched_file(&download.package, &download.name).await?;
-                let result = Pull { remote, reporter, download, listed, stored, is_held }.run().await;
+                let result = Pull { remote, reporter, download, listed, stored, is_held, check }.run().await;
                 if notes_misses {
                     remote.note_presence(&what, was_missing, result.as_ref().err()).await;
                 }
@@ -230,6 +234,7 @@ impl Pull<'_> {
         let arriving =
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !self.is_held);
         match (self.store(verified).await, arriving) {
+            (Err(_), _) if self.check.as_ref().is_some_and(NameCheck::has_lost) => Err(late()),
             (Ok(()), _) => Ok((None, if is_refreshed { remote.refresh() } else { Duration::ZERO })),
             // A full disk or a full quota stops only writes.
             (Err(error), Some(arriving))
@@ -317,11 +322,9 @@ impl Pull<'_> {
             remote.note_answer();
             return Ok(None);
         }
-        // The clients of pypi and static give up on silence, and do not all follow redirects.
-        let streams = remote.host.is_embedded() || remote.host.description.streams_downloads;
         // Content that may differ from what was served is checked first, so that the client learns why it is refused.
         let is_expected = pin.is_none_or(|pin| pin.check(file).is_ok());
-        let is_passed_on = streams && self.stored.is_none() && !self.is_held && is_expected;
+        let is_passed_on = self.streams() && self.stored.is_none() && !self.is_held && is_expected;
         let pass_on = |arriving| {
             if is_passed_on {
                 self.reporter.report(Ok(Some(arriving)));
@@ -338,6 +341,20 @@ impl Pull<'_> {
 
     fn etag_key(&self, file: &File) -> String {
         self.remote.key(&format!("{} {}", file.name, file.checksum("sha256")))
+    }
+
+    /// What a client has got as it arrived is recorded in any case, so that `doctor` can tell of a name that hides it.
+    async fn put(&self, file: File, expected: Option<Expected>) -> Result<()> {
+        let putting = self.remote.put_fetched(vec![(file, expected)]);
+        match self.check.clone() {
+            Some(check) if self.is_held || !self.streams() => check.scope(putting).await,
+            Some(_) | None => putting.await,
+        }
+    }
+
+    /// The clients of pypi and static give up on silence, and do not all follow redirects.
+    fn streams(&self) -> bool {
+        self.remote.host.is_embedded() || self.remote.host.description.streams_downloads
     }
 
     async fn store(&self, mut verified: Verified) -> Result<()> {
@@ -361,10 +378,13 @@ impl Pull<'_> {
             let expected =
                 (self.stored.is_none() && file.kind != Kind::Mutable).then_some(Expected::AbsentOrSame);
             match remote.push(&verified).await {
-                Ok(()) => remote.put_fetched(vec![(verified.file, expected)]).await,
+                Ok(()) => self.put(verified.file, expected).await,
                 failed => failed,
             }
         };
+        if self.check.as_ref().is_some_and(NameCheck::has_lost) {
+            return stored;
+        }
         // That a policy refuses a package is no fault.
         let is_fault = |error: &&Error| error.status() != 403 || error.code() == Code::Quota;
         remote.record(Topic::Storage, &file.name, stored.as_ref().err().filter(is_fault));

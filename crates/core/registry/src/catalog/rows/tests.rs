@@ -10,7 +10,8 @@ use crate::catalog::sql_catalog::SqlCatalog;
 use crate::index::Index;
 
 /// Tables that are not copied, and the log, which is a single row.
-const LEFT_BEHIND: [&str; 17] = [
+const LEFT_BEHIND: [&str; 19] = [
+    "arrivals",
     "binding",
     "blobs",
     "confirmations",
@@ -18,6 +19,7 @@ const LEFT_BEHIND: [&str; 17] = [
     "deleted_references",
     "deleted_repository",
     "deleted_tags",
+    "duplicates",
     "leases",
     "log",
     "orphans",

@@ -1,10 +1,12 @@
 //! Applies each change as SQL, within the savepoint that the writer created for it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use gossamer_oci::RepositoryName;
+use gossamer_oci::files::Package;
 use time::OffsetDateTime;
 
+use super::team_usage;
 use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
@@ -30,6 +32,7 @@ mod owners;
 mod record;
 mod replaced;
 mod repositories;
+mod rivals;
 mod rules;
 mod undo;
 mod uploads;
@@ -45,6 +48,9 @@ pub(super) struct Effects {
     /// Entries of the index with their new value, or `None` if it is unknown.
     pub(super) index: HashMap<Key, Option<Value>>,
     pub(super) audit: Vec<audit::Entry>,
+    pub(super) usage: team_usage::Changes,
+    /// The packages that have got a file.
+    arrived: BTreeSet<Package>,
     losses: rules::Losses,
 }
 

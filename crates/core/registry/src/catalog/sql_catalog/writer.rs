@@ -12,7 +12,7 @@ use tracing::error;
 
 use super::apply::{Effects, Rules, apply, total};
 use super::continuity::{Continuity, begin_timeline};
-use super::management::team_usage;
+use super::team_usage;
 use crate::Error;
 use crate::audit::Requester;
 use crate::catalog::fault::Fault;
@@ -249,7 +249,7 @@ impl Writer {
         let has_quotas = requester.is_none_or(|requester| !requester.adds_no_content);
         let connection = &*self.connection;
         let usage = |limit: &Limit| match &limit.team {
-            Some(team) => team_usage(connection, team),
+            Some(team) => team_usage::of(connection, team),
             None => total(connection, limit.quota.below.as_ref()),
         };
         let mut used = Vec::new();
@@ -265,6 +265,7 @@ impl Writer {
             Some(repository) => self.rules(repository, requester).apply(connection, change, effects)?,
             None => apply(connection, change, effects)?,
         };
+        effects.usage.record(connection, &self.quotas.teams())?;
         for (before, limit) in used {
             let after = usage(&limit)?;
             limit.quota.check(&before, &after)?;

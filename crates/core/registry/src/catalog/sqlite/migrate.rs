@@ -9,7 +9,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::{account_lines, binding, released, safe_defaults, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 22] = [
+const STEPS: [&str; 23] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -32,6 +32,7 @@ const STEPS: [&str; 22] = [
     include_str!("released.sql"),
     include_str!("../ended_teams.sql"),
     include_str!("older_cores.sql"),
+    include_str!("derived.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.

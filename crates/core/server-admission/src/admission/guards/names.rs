@@ -1,7 +1,7 @@
 //! Asks a format whether a package may have its name, if that arrives in another way than through the format.
 
 use gossamer_events::owner_key;
-use gossamer_guards::calls::{NAME_PATH, NameQuery};
+use gossamer_guards::calls::{NAME_PATH, NameAnswer, NameQuery};
 use gossamer_oci::{Digest, RepositoryName};
 use http::StatusCode;
 use serde_json::json;
@@ -16,8 +16,8 @@ impl Guards {
         part: &RepositoryName,
         (package, version): (&str, &str),
         file: Option<(String, Digest)>,
-    ) -> Result<Option<String>, Problem> {
-        let Some(format) = part.plugin() else { return Ok(None) };
+    ) -> Result<NameAnswer, Problem> {
+        let Some(format) = part.plugin() else { return Ok(NameAnswer::default()) };
         let query = NameQuery {
             repository: owner_key(part).to_owned(),
             package: package.to_owned(),
@@ -26,13 +26,13 @@ impl Guards {
         };
         let answer = self.formats.ask(&format, NAME_PATH, json!(query).to_string().into()).await;
         let cause = match answer.map(|answer| serde_json::from_slice(&answer)) {
-            Ok(Ok(refusal)) => return Ok(refusal),
+            Ok(Ok(answer)) => return Ok(answer),
             Ok(Err(_)) => "it has no such call".to_owned(),
             Err(cause) => cause,
         };
         // Without an upstream, nothing can be hidden.
         if self.caches_of(format.as_str()).await?.is_empty() {
-            return Ok(None);
+            return Ok(NameAnswer::default());
         }
         let detail =
             format!("the plugin {format} must tell whether {package} is an upstream's name, and {cause}");

@@ -94,7 +94,7 @@ pub(super) async fn undo(
             Ok(()) => {
                 let deleted = named.rows.first().map(|row| row.at);
                 answer.warnings.extend(restore_guard(&by, &parts, &repository, deleted).await?);
-                repositories::undo(admin.v2(), &parts, &named.stored, references.clone()).await
+                Box::pin(undo_checked(&admin, &parts, &named)).await
             }
             Err(refusal) => Err(refusal),
         };
@@ -303,4 +303,13 @@ fn reason(failure: Failure, by: &Principal) -> Result<String, Problem> {
     }
     let problem = failure.into_problem(by);
     if problem.status().is_server_error() { Err(problem) } else { Ok(problem.detail().to_owned()) }
+}
+
+async fn undo_checked(admin: &Admin, parts: &Parts, named: &Named) -> Result<u64, Failure> {
+    let undo = || repositories::undo(admin.v2(), parts, &named.stored, named.references());
+    let repeat = || async {
+        repositories::require_undo(admin.v2(), parts, named).await?;
+        undo().await
+    };
+    repositories::repeat_after_rival(undo().await, repeat).await
 }

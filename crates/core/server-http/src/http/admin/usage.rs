@@ -74,6 +74,10 @@ async fn usage(
             }
         }
     }
+    let duplicates = gateway.registry.duplicate_bytes(|team| teams.contains_key(team)).await;
+    for (name, bytes) in duplicates.map_err(|error| failed(&error))? {
+        teams.entry(name).and_modify(|team| team.bytes = team.bytes.saturating_sub(bytes));
+    }
     let usage = Fields::<api::Usage> {
         teams: teams.into_values().collect(),
         repositories: repositories.into_values().collect(),

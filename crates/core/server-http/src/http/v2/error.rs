@@ -362,9 +362,11 @@ fn of_registry(error: &Error) -> ErrorResponse {
         Error::TooLarge { .. } => response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::SizeInvalid),
         Error::Body(_) => response(StatusCode::BAD_REQUEST, ErrorCode::BlobUploadInvalid),
         Error::QuotaExceeded { .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
-        Error::Unchecked(_) | Error::Snapshot(_) | Error::Deleted(_) => {
+        Error::Unchecked(_) | Error::Snapshot(_) | Error::Deleted(_) | Error::Used(_) => {
             response(StatusCode::CONFLICT, ErrorCode::Denied)
         }
+        Error::Rival(_) => response(StatusCode::CONFLICT, ErrorCode::Denied)
+            .with(HeaderName::from_static(gossamer_registry::premises::RIVAL_HEADER), headers::value(1)),
         Error::TagKept(_) | Error::Immutable(_) => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
         Error::NameTaken(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
         Error::Conflict(_) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),

@@ -15,7 +15,7 @@ use super::body::RequestBody;
 use super::error::Failure;
 use super::guards::deletes::Extent;
 use super::guards::pushes::{is_report, kept, not_stored, require_content, require_push_or_scanner};
-use super::guards::{deletes, parts, pulls};
+use super::guards::{deletes, hiding, parts, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
 use super::{Call, conditions, downloads, filling, records, scans};
 use crate::deployers::{Deployer, Deployment};
@@ -57,7 +57,7 @@ pub(super) async fn answer(
             Some(cache) => {
                 Box::pin(filling::put_manifest(call, (&repository, &cache), &reference, body)).await
             }
-            None => put(call, checked(call, repository, reference, body).await?).await,
+            None => put_checked(call, checked(call, repository, reference, body).await?).await,
         },
         Method::DELETE => Box::pin(delete(call, &repository, &reference)).await,
         _ => Err(Failure::MethodNotAllowed { allow: "GET, HEAD, PUT, DELETE" }),
@@ -130,6 +130,15 @@ fn replaced(call: &Call<'_>, put: &PutManifest) -> Replaced {
 /// That keeps clean-ups from the manifest, so it counts only for those who could change their rule.
 async fn is_restored(call: &Call<'_>, stored: &RepositoryName) -> bool {
     call.headers().contains_key(RESTORED_HEADER) && Box::pin(call.check_configure(stored)).await.is_ok()
+}
+
+async fn put_checked(call: &Call<'_>, checked: PutManifest) -> Result<Response, Failure> {
+    let repeat = || async {
+        let mut again = checked.clone();
+        require_content(call, &mut again, None).await?;
+        put(call, again).await
+    };
+    hiding::repeat_after_rival(put(call, checked.clone()).await, repeat).await
 }
 
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {

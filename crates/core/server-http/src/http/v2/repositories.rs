@@ -12,6 +12,7 @@ use gossamer_settings::images::{NOTES, below};
 use http::request::Parts;
 
 use super::error::Failure;
+pub(in crate::http) use super::guards::hiding::repeat_after_rival;
 use super::guards::{deletes, hiding};
 use super::query::Query;
 use super::{Call, Shared, V2, manifests, records};

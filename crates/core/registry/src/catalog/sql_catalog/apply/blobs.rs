@@ -12,6 +12,7 @@ use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::sql_catalog::read::{self, stored_blob};
 use crate::catalog::{Applied, Link, Mount, StoredBlob};
 use crate::index::{Key, Value};
+use crate::quota::Content;
 
 /// The statement of [`find`].
 pub(super) const FIND: &str = "SELECT b.size, b.location FROM repositories r
@@ -106,6 +107,7 @@ pub(super) fn put_link(
         ON CONFLICT DO NOTHING";
     if connection.prepare_cached(sql)?.execute(parameters)? > 0 {
         grow(connection, id, Growth { bytes: signed(stored.size), ..Growth::default() })?;
+        effects.usage.add(repository, Content::Blob(*digest), signed(stored.size));
     } else {
         let sql = "UPDATE blob_links SET touched = ?3, linked = ?3 WHERE repository = ?1 AND digest = ?2";
         connection.prepare_cached(sql)?.execute(parameters)?;
@@ -162,7 +164,8 @@ pub(super) fn unlink(
     if connection.prepare_cached(sql)?.execute([repository.as_str(), &text])? == 0 {
         return Err(Error::BlobUnknown(*digest).into());
     }
-    subtract_blob(connection, repository, &text)?;
+    let size = subtract_blob(connection, repository, &text)?;
+    effects.usage.add(repository, Content::Blob(*digest), -size);
     // Reads in progress can finish.
     connection
         .prepare_cached("UPDATE blobs SET touched = ?2 WHERE digest = ?1")?

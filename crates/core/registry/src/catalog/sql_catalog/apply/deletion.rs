@@ -17,6 +17,7 @@ use crate::catalog::{Applied, Stamp};
 use crate::immutable::Harm;
 use crate::index::Key;
 use crate::model::deleted::DeletedBy;
+use crate::quota::Content;
 use crate::retention::cascade::{Cascade, Described, Occasion};
 use crate::{Error, StoredManifest};
 
@@ -186,6 +187,7 @@ impl<'a> Deletion<'a> {
         let sql = "DELETE FROM manifests WHERE repository = ?1 AND digest = ?2";
         rows.writes.execute(sql, params![self.recorder.id, digest.to_string()]);
         rows.growth.bytes -= signed(manifest.size);
+        rows.effects.usage.add(self.repository, Content::Manifest(*digest), -signed(manifest.size));
         rows.growth.manifests -= 1;
         rows.growth.tags -= signed(tags.len() as u64);
         rows.effects.insert(Key::manifest(self.repository, digest), None);
@@ -214,6 +216,7 @@ impl<'a> Deletion<'a> {
         let sql = "UPDATE blobs SET touched = ?2 WHERE digest = ?1";
         rows.writes.execute(sql, params![text, microseconds(self.stamp.at)]);
         rows.growth.bytes -= signed(size);
+        rows.effects.usage.add(self.repository, Content::Blob(*blob), -signed(size));
         rows.effects.insert(Key::blob(self.repository, blob), None);
     }
 

@@ -22,6 +22,7 @@ use crate::catalog::{Applied, Stamp, StoredBlob, activity};
 use crate::immutable::Harm;
 use crate::index::{Key, Value};
 use crate::model::StoredManifest;
+use crate::quota::Content;
 
 /// Changes of one repository. Each sees those before it.
 pub(super) struct Edit<'a> {
@@ -80,6 +81,7 @@ impl<'a> Edit<'a> {
         self.writes.execute(sql, params![self.known.id, text, at]);
         if self.known.blobs.insert((self.repository, digest), stored.clone()).is_none() {
             self.growth.bytes += signed(stored.size);
+            self.effects.usage.add(self.repository, Content::Blob(digest), signed(stored.size));
         }
         self.effects.insert(Key::blob(self.repository, &digest), Some(Value::Blob(stored)));
     }
@@ -183,6 +185,7 @@ impl<'a> Edit<'a> {
             }
             self.growth.manifests += 1;
             self.growth.bytes += signed(size);
+            self.effects.usage.add(self.repository, Content::Manifest(stored.digest), signed(size));
         }
         self.store_references(stored, &digest)?;
         Ok(true)

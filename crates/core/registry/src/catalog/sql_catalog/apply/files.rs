@@ -81,10 +81,11 @@ pub(super) fn commit(
             }
         }
     }
-    admitted?.finish(connection)?;
+    let arrived = admitted?.finish(connection)?;
     stand_ins.into_iter().for_each(|(deleted, stand_in)| edit.record_stand_in(deleted, stand_in));
     edit.identify(&new.identities);
     let sequence = edit.finish(connection)?.sequence;
+    effects.arrived.extend(arrived);
     let sequence = remove_untagged(connection, effects, (new, id), &moves, &replacement)?.or(sequence);
     Ok(Applied { sequence, moves, ..Applied::default() })
 }

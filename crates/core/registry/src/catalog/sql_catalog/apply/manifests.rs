@@ -37,7 +37,7 @@ pub(super) fn put(
     let admitted = released::admit(connection, repository, &puts, identities, stamp.at)?;
     let mut edit = Edit::new(repository, stamp, effects, known);
     edit.check(manifest, kept, *sparse)?;
-    admitted?.finish(connection)?;
+    let arrived = admitted?.finish(connection)?;
     let mut replacement = Replacement::new(connection, (repository, id), stamp);
     let moved = replaced.iter().map(|&(tag, before)| Moved { tag, before, after: manifest });
     replacement.record(&moved.collect::<Vec<_>>())?;
@@ -52,6 +52,7 @@ pub(super) fn put(
     edit.identify(identities);
     replaced.iter().for_each(|digest| edit.mark_replaced(*digest));
     let mut applied = edit.finish(connection)?;
+    effects.arrived.extend(arrived);
     if !replaced.is_empty() {
         applied.sequence = replacement.remove(effects, &replaced)?.or(applied.sequence);
     }

@@ -45,6 +45,7 @@ pub(super) fn delete(
     let at = microseconds(stamp.at);
     let deleter = stamp.deleter();
     if is_large {
+        effects.usage.unlisted = Some(repository.clone());
         let sql = "INSERT INTO deleted_repository (id, name, deleted_by, principal) VALUES (?1, ?2, ?3, ?4)";
         connection.prepare_cached(sql)?.execute(params![
             id,
@@ -55,6 +56,7 @@ pub(super) fn delete(
         let sql = "UPDATE repositories SET name = ?2, active = ?3, bytes = 0, manifests = 0, tags = 0 WHERE id = ?1";
         connection.prepare_cached(sql)?.execute(params![id, DELETED, at])?;
     } else {
+        effects.usage.remove_all(connection, repository)?;
         let recorder = Recorder { id, name: repository.as_str(), deleter };
         while !remove_rows(connection, (id, at), Some(&recorder))? {}
     }

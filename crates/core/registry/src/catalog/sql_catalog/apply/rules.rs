@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use gossamer_events::{owner_key, snapshot_marks_of_any};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 
-use super::{Effects, apply, repository_id};
+use super::{Effects, apply, repository_id, rivals};
 use crate::Error;
 use crate::catalog::column::parsed;
 use crate::catalog::fault::Fault;
@@ -41,6 +41,17 @@ impl Rules<'_> {
         effects: &mut Effects,
     ) -> Result<Applied, Fault> {
         self.check_state(connection, change)?;
+        let applied = self.apply_unless_harmful(connection, change, effects)?;
+        rivals::confirm(connection, self.repository, &effects.arrived, self.premise.no_rival.as_deref())?;
+        Ok(applied)
+    }
+
+    fn apply_unless_harmful(
+        &self,
+        connection: &Connection,
+        change: &Change,
+        effects: &mut Effects,
+    ) -> Result<Applied, Fault> {
         let deletable = self.premise.deletable.as_deref().filter(|_| change.deletes().is_some());
         if self.immutable.is_empty() && deletable.is_none() {
             return apply(connection, change, effects);
@@ -69,6 +80,12 @@ impl Rules<'_> {
         if self.premise.exists && change.grows().is_some() && !self.exists(connection)? {
             return Err(Error::Deleted(owner_key(self.repository).to_owned()).into());
         }
+        if self.premise.is_unused
+            && let Some((snapshot, _)) = self.repository.as_str().rsplit_once('/')
+            && self.is_used(connection, snapshot)?
+        {
+            return Err(Error::Used(snapshot.to_owned()).into());
+        }
         if self.premise.is_no_snapshot
             && let Some(marks) = snapshot_marks_of_any(self.repository)
             && read::tags(connection, &marks, "", 1)?.is_some_and(|marks| !marks.is_empty())
@@ -76,6 +93,20 @@ impl Rules<'_> {
             return Err(Error::Snapshot(owner_key(self.repository).to_owned()).into());
         }
         Ok(())
+    }
+
+    /// Whether a part besides its marks has a tag. Images count also without one.
+    fn is_used(&self, connection: &Connection, snapshot: &str) -> sql::Result<bool> {
+        let sql = "SELECT name FROM repositories
+            WHERE (name = ?1 AND manifests > 0) OR (name > ?2 AND name < ?3 AND tags > 0)";
+        let bounds = [snapshot.to_owned(), format!("{snapshot}/"), format!("{snapshot}0")];
+        let mut is_used = false;
+        connection.prepare_cached(sql)?.each(bounds.each_ref().map(String::as_str), |row| {
+            let part: RepositoryName = parsed(row, "name")?;
+            is_used = part != *self.repository && owner_key(&part) == snapshot;
+            Ok(!is_used)
+        })?;
+        Ok(is_used)
     }
 
     /// Whether the repository has any part, be it this one or another.

@@ -34,15 +34,16 @@ pub(super) fn grow(connection: &Connection, repository: i64, growth: Growth) -> 
     writes.run(connection)
 }
 
-/// Records that the repository has dropped a blob with this digest.
+/// Records that the repository has dropped a blob with this digest, and returns its size.
 pub(super) fn subtract_blob(
     connection: &Connection,
     repository: &RepositoryName,
     digest: &str,
-) -> sql::Result<()> {
+) -> sql::Result<i64> {
     let sql =
-        "UPDATE repositories SET bytes = bytes - (SELECT size FROM blobs WHERE digest = ?2) WHERE name = ?1";
-    connection.prepare_cached(sql)?.execute([repository.as_str(), digest]).map(drop)
+        "UPDATE repositories SET bytes = bytes - (SELECT size FROM blobs WHERE digest = ?2) WHERE name = ?1
+        RETURNING (SELECT size FROM blobs WHERE digest = ?2) AS size";
+    connection.query_row(sql, [repository.as_str(), digest], |row| row.get("size"))
 }
 
 /// The usage that a quota limits. It is summed the first time, and triggers count it from then on.

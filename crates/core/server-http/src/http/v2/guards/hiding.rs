@@ -1,6 +1,10 @@
 //! The guards of a new image or package, which would be served in place of another source.
 
+use std::time::Duration;
+
 use gossamer_oci::RepositoryName;
+use gossamer_registry::Error;
+use gossamer_registry::premises::{self, NoRival};
 use gossamer_server_base::warn;
 use gossamer_server_gateway::admission::Admission;
 use gossamer_settings::images::{Candidates, Layout};
@@ -9,6 +13,11 @@ use crate::http::image_names;
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
 use crate::image_groups::{self, Holders};
+
+const ATTEMPTS_MAX: usize = 16;
+
+/// A core learns of another's events a moment later.
+const PAUSE: Duration = Duration::from_millis(25);
 
 /// Refuses a name that has another source in a group. Any other is noted as new, so that groups with a cache serve it
 /// only once their owners have agreed.
@@ -64,11 +73,28 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
         return Ok(());
     }
     let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
-    match Box::pin(admission.guards().refusal_of_name(part, release, file)).await {
-        Ok(None) => Ok(()),
-        Ok(Some(reason)) => Err(Failure::Conflict(reason)),
-        Err(problem) => Err(Failure::NotYet(problem.detail().to_owned())),
+    let since = call.registry().events_head().borrow().get();
+    let answer = Box::pin(admission.guards().refusal_of_name(part, release, file)).await;
+    let answer = answer.map_err(|problem| Failure::NotYet(problem.detail().to_owned()))?;
+    let repositories = answer.rivals.into_iter().collect();
+    premises::rely_on_no_rival(part, NoRival { since, request: None, repositories });
+    answer.refusal.map_or(Ok(()), |reason| Err(Failure::Conflict(reason)))
+}
+
+/// If a rival has come between [`require_no_package_hidden`] and the commit, `repeat` does both again. So the request
+/// gets the answer that it would have got afterwards.
+pub(in crate::http) async fn repeat_after_rival<T, F: Future<Output = Result<T, Failure>>>(
+    mut result: Result<T, Failure>,
+    repeat: impl Fn() -> F,
+) -> Result<T, Failure> {
+    for _ in 1..ATTEMPTS_MAX {
+        if !matches!(&result, Err(Failure::Registry(error)) if matches!(**error, Error::Rival(_))) {
+            break;
+        }
+        tokio::time::sleep(PAUSE).await;
+        result = Box::pin(repeat()).await;
     }
+    result
 }
 
 async fn require_no_cache_hidden(

@@ -5,7 +5,7 @@ use gossamer_events::{Sequence, SnapshotMark, snapshot_marks_of_any};
 use gossamer_oci::files::check::Usage;
 use gossamer_oci::media_type::IMAGE_MANIFEST;
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
-use gossamer_registry::{Condition, Error, Page, PutManifest};
+use gossamer_registry::{Condition, Error, Page, PutManifest, premises};
 use gossamer_server_access::access::Action;
 use gossamer_server_gateway::admission::Unguarded;
 use http::request::Parts;
@@ -58,9 +58,10 @@ pub(super) async fn take(
     };
     plan.check_room(&call, &marks, room).await?;
     if is_new {
-        // Again, since what is pushed during the check would be deleted.
-        require_unused(&call, to).await?;
+        // What was pushed during the check would be deleted.
+        premises::rely_on_unused(&marks, true);
         set_mark(&call, &marks, BEGUN.parse()?, &mark).await?;
+        premises::rely_on_unused(&marks, false);
     }
     plan.carry_out(&call).await?;
     remove_surplus(&call, to, &selection).await?;

@@ -1,0 +1,105 @@
+//! Lets the transaction confirm what a format has checked about the source of a name.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use gossamer_keep::rivals::{HEAD_HEADER, NO_RIVAL_HEADER, NoRival, RIVAL_HEADER};
+use http::{HeaderMap, HeaderValue};
+
+/// A refusal tells the newest event, so only a further rival or a core that lags causes a third attempt.
+const ATTEMPTS_MAX: u32 = 16;
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// From the latest answer of a core. An older value only causes needless attempts.
+static HEAD: AtomicU64 = AtomicU64::new(0);
+
+tokio::task_local! {
+    static CURRENT: NameCheck;
+}
+
+/// One attempt to check names and to write them. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct NameCheck(Arc<Attempt>);
+
+#[derive(Debug)]
+struct Attempt {
+    condition: Mutex<NoRival>,
+    has_lost: AtomicBool,
+}
+
+impl NameCheck {
+    /// Runs `work`, which checks names and then writes them, again whenever a rival has come between.
+    pub async fn run<T, E, F: Future<Output = Result<T, E>>>(mut work: impl FnMut() -> F) -> Result<T, E> {
+        let mut attempts = 0;
+        loop {
+            let check = Self::begin();
+            let result = check.clone().scope(work()).await;
+            attempts += 1;
+            if result.is_ok() || !check.has_lost() || attempts == ATTEMPTS_MAX {
+                return result;
+            }
+            tokio::time::sleep(PAUSE * attempts).await;
+        }
+    }
+
+    /// Call it before the checks.
+    pub fn begin() -> Self {
+        let condition = NoRival { since: HEAD.load(Ordering::Acquire), ..NoRival::default() };
+        Self(Arc::new(Attempt { condition: Mutex::new(condition), has_lost: AtomicBool::new(false) }))
+    }
+
+    pub fn current() -> Option<Self> {
+        CURRENT.try_with(Self::clone).ok()
+    }
+
+    /// The writes of `work` have the condition, in whichever task.
+    pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+        CURRENT.scope(self, work)
+    }
+
+    /// Says that the current checks read the files of these repositories.
+    pub fn reads<'a>(repositories: impl IntoIterator<Item = &'a str>) {
+        if let Some(check) = Self::current() {
+            check.condition().repositories.extend(repositories.into_iter().map(str::to_owned));
+        }
+    }
+
+    /// Says that the current checks read the other files of the part that is written.
+    pub fn reads_same_part() {
+        if let Some(check) = Self::current() {
+            check.condition().request.get_or_insert_with(rand::random);
+        }
+    }
+
+    pub fn repositories(&self) -> Vec<String> {
+        self.condition().repositories.iter().cloned().collect()
+    }
+
+    /// Whether a write was refused for a rival.
+    pub fn has_lost(&self) -> bool {
+        self.0.has_lost.load(Ordering::Acquire)
+    }
+
+    fn condition(&self) -> MutexGuard<'_, NoRival> {
+        self.0.condition.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub(super) fn attach(write: &mut HeaderMap) {
+    let condition = NameCheck::current().map(|check| check.condition().to_string());
+    if let Some(Ok(condition)) = condition.map(HeaderValue::try_from) {
+        write.insert(NO_RIVAL_HEADER, condition);
+    }
+}
+
+pub(super) fn observe(answer: &HeaderMap) {
+    if let Some(head) = answer.get(HEAD_HEADER).and_then(|head| head.to_str().ok()?.parse().ok()) {
+        HEAD.store(head, Ordering::Release);
+    }
+    if answer.contains_key(RIVAL_HEADER)
+        && let Some(check) = NameCheck::current()
+    {
+        check.0.has_lost.store(true, Ordering::Release);
+    }
+}
