@@ -1,12 +1,14 @@
 //! Chooses the steps of a run from its seed.
 
+mod at_once;
+
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
 use crate::model::{Model, Verdict};
 use crate::names::{
-    Build, Form, Grant, Item, Kind, Package, Pattern, Place, Repo, Role, Scope, Team, Version, Who,
+    Blob, Build, Form, Grant, Item, Kind, Package, Pattern, Place, Repo, Role, Scope, Team, Version, Who,
 };
 use crate::step::{Change, Deleting, Keep, Operation, Setting, Step, Way};
 
@@ -15,6 +17,10 @@ const LOOKS: usize = 4;
 
 /// From how many draws an action is chosen.
 const CANDIDATES: usize = 50;
+
+/// The shares of the actions that overlap with others, and that a kill interrupts. A restart takes as long as 20 actions.
+const OVERLAPPING: f64 = 0.25;
+const INTERRUPTED: f64 = 0.025;
 
 /// The builds that upstreams have.
 pub const PUBLIC_BUILDS: [Build; 2] = [8, 9];
@@ -27,6 +33,7 @@ const ACTIONS: &[(u32, Draw)] = &[
     (120, |it, repo| {
         it.change(repo, |it| Change::Publish(it.item(repo), it.random.random_range(repo.0.builds())))
     }),
+    (30, Generator::push),
     (12, |it, repo| it.change(repo, |it| Change::MoveLatest(it.item(repo))).filter(|_| repo.0 == Kind::Npm)),
     (30, |it, repo| it.change(repo, |it| Change::Attach(it.item(repo), it.one(Form::ALL)))),
     (50, Generator::delete),
@@ -59,6 +66,7 @@ const ACTIONS: &[(u32, Draw)] = &[
     }),
     (6, Generator::immutable_by_pattern),
     (5, |it, repo| it.set(|it| Setting::Upstream(repo.0, it.chance(0.8))).filter(|_| repo.0.has_upstream())),
+    (6, Generator::minimum_age),
     (10, Generator::include),
     (4, |it, repo| {
         it.set(|it| Setting::Relist(repo.0, it.item(repo), it.chance(0.8))).filter(|_| repo.0.has_groups())
@@ -82,9 +90,29 @@ const ACTIONS: &[(u32, Draw)] = &[
     (8, |it, _| Some(Step::Operate(Operation::Subscriber { is_late: it.chance(0.3) }))),
 ];
 
-pub struct Generator {
+/// So many actions, each followed by some looks, and then looks at everything. They depend on the seed alone.
+pub fn steps(seed: u64, actions: usize) -> Vec<Step> {
+    let mut generator = Generator::new(seed);
+    let mut model = Model::new(&generator.kinds);
+    let mut steps = Vec::new();
+    let mut add = |model: &mut Model, more: Vec<Step>| {
+        more.iter().for_each(|step| model.play_dry(*step));
+        steps.extend(more);
+    };
+    add(&mut model, generator.opening());
+    for _ in 0..actions {
+        let action = generator.action(&model);
+        add(&mut model, vec![action]);
+        let looks = generator.looks(&model, action);
+        add(&mut model, looks);
+    }
+    steps.extend(last_looks(&model));
+    steps
+}
+
+struct Generator {
     random: StdRng,
-    pub kinds: Vec<Kind>,
+    kinds: Vec<Kind>,
     /// Each run prefers some actions and leaves out others, which reaches states that an even mix would undo too soon.
     actions: Vec<(u32, Draw)>,
     /// Whether the run begins with upstreams, and nobody publishes `ui`. A published name hides the upstream's for good,
@@ -96,7 +124,7 @@ pub struct Generator {
 
 impl Generator {
     /// Six seeds in a row have every kind. Half of them have a second kind, which shares the teams' quotas and rules.
-    pub fn new(seed: u64) -> Self {
+    fn new(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let mut kinds = vec![Kind::ALL[seed as usize % Kind::ALL.len()]];
         if random.random_bool(0.5) {
@@ -112,7 +140,7 @@ impl Generator {
     }
 
     /// The roles and upstreams with which a run begins.
-    pub fn opening(&self) -> Vec<Step> {
+    fn opening(&self) -> Vec<Step> {
         let role = |team, user, role| Step::Set(Who::Admin, Setting::Role(team, user, Some(role)));
         let mut steps = vec![
             role(Team::Shop, Who::Ann, Role::Owner),
@@ -128,15 +156,21 @@ impl Generator {
     }
 
     /// Most steps would be refused if they were drawn blindly, so three in four are ones that the model accepts.
-    pub fn action(&mut self, model: &Model) -> Step {
+    fn action(&mut self, model: &Model) -> Step {
         loop {
             let (_, draw) = *self.actions.choose_weighted(&mut self.random, |(weight, _)| *weight).unwrap();
             let candidates = self.candidates(model, draw);
             let chosen =
                 if self.chance(0.25) { self.rarest(candidates) } else { first_accepted(model, candidates) };
-            if let Some(step) = chosen {
-                return step;
-            }
+            let Some(step) = chosen else { continue };
+            let at_once = if self.chance(INTERRUPTED) {
+                self.interruption(model, step)
+            } else if self.chance(OVERLAPPING) {
+                self.overlap(model, step)
+            } else {
+                None
+            };
+            return at_once.unwrap_or(step);
         }
     }
 
@@ -145,13 +179,16 @@ impl Generator {
         for _ in 0..CANDIDATES {
             let repo = self.one(&model.repos());
             let Some(step) = draw(self, repo) else { continue };
-            let publishes_ui = matches!(step, Step::Change(_, _, Change::Publish(Item(Package::Ui, _), _)));
-            if !(publishes_ui && self.is_about_caches) {
+            if !self.is_left_out(step) {
                 candidates.push((step, model.judge(step)));
             }
         }
         candidates.retain(|(_, verdict)| *verdict != Verdict::Skip);
         candidates
+    }
+
+    fn is_left_out(&self, step: Step) -> bool {
+        self.is_about_caches && matches!(step, Step::Change(_, _, Change::Publish(Item(Package::Ui, _), _)))
     }
 
     /// Nearly all refusals are for a missing right. This takes the verdict that the run has had least for such a step.
@@ -165,7 +202,7 @@ impl Generator {
     }
 
     /// Some looks at what a step has touched, or should have left alone. None of them fetches.
-    pub fn looks(&mut self, model: &Model, step: Step) -> Vec<Step> {
+    fn looks(&mut self, model: &Model, step: Step) -> Vec<Step> {
         let mut looks = Vec::new();
         let (near, item) = touched(step);
         for _ in 0..LOOKS * 3 {
@@ -200,6 +237,15 @@ impl Generator {
             _ => Change::Delete(self.item(repo), how),
         };
         self.change(repo, |_| change)
+    }
+
+    fn push(&mut self, repo: Repo) -> Option<Step> {
+        let platform = self.random.random_range(0..3);
+        (repo.0 == Kind::Image).then(|| self.change(repo, |_| Change::Push(platform)))?
+    }
+
+    fn minimum_age(&mut self, Repo(kind, _): Repo) -> Option<Step> {
+        kind.has_groups().then(|| self.set(|it| Setting::MinimumAge(kind, it.chance(0.6))))?
     }
 
     fn promote(&mut self, repo: Repo) -> Option<Step> {
@@ -291,7 +337,7 @@ fn first_accepted(model: &Model, candidates: Vec<(Step, Verdict)>) -> Option<Ste
 }
 
 /// The looks that end a run: the administrator's at everything, and everybody's at each repository by each way.
-pub fn last_looks(model: &Model) -> Vec<Step> {
+fn last_looks(model: &Model) -> Vec<Step> {
     let mut looks = Vec::new();
     for repo in model.repos() {
         let published = model.at(repo).published();
@@ -304,8 +350,7 @@ pub fn last_looks(model: &Model) -> Vec<Step> {
         looks.extend(
             repo.0.packages().iter().map(|package| Step::Look(Who::Admin, repo, Way::Index(*package))),
         );
-        let is_other_build =
-            |way: &Way| matches!(way, Way::Digest { build, .. } if published.get(&shown) != Some(build));
+        let is_other_build = |way: &Way| matches!(way, Way::Digest { build, .. } | Way::Image(build) if published.get(&shown) != Some(build));
         for way in ways(repo, shown).into_iter().filter(|way| !is_other_build(way)) {
             looks.extend(Who::ALL.iter().map(|who| Step::Look(*who, repo, way)));
         }
@@ -331,7 +376,9 @@ fn ways(repo: Repo, item: Item) -> Vec<Way> {
         let public =
             PUBLIC_BUILDS.into_iter().take(usize::from(repo.1 == Place::Shop && repo.0.has_upstream()));
         for build in repo.0.builds().chain(public) {
-            ways.push(Way::Digest { item, build, is_in_console: build % 2 == 1 });
+            let digest = Way::Digest { item, build, is_in_console: build % 2 == 1 };
+            ways.extend(Blob::unless_index(repo.0, item, build).and(Some(digest)));
+            ways.extend((repo.0 == Kind::Image).then_some(Way::Image(build)));
         }
     }
     ways
@@ -367,10 +414,13 @@ pub fn touched(step: Step) -> (Option<Repo>, Option<Item>) {
         }
         Step::Set(_, Setting::PatternReader(kind, pattern, ..)) => (Some(pattern.example(kind)), None),
         Step::Set(_, Setting::Include(kind, ..)) => (Some(Repo(kind, Place::Group)), None),
-        Step::Set(_, Setting::Upstream(kind, _)) => (Some(Repo(kind, Place::Shop)), None),
+        Step::Set(_, Setting::Upstream(kind, _) | Setting::MinimumAge(kind, _)) => {
+            (Some(Repo(kind, Place::Shop)), None)
+        }
         Step::Operate(Operation::Offer(kind, item, _)) | Step::Set(_, Setting::Relist(kind, item, _)) => {
             (Some(Repo(kind, Place::Shop)), Some(item))
         }
+        Step::Overlap(_) | Step::Interrupt(_) => touched(step.parts()[0]),
         Step::Set(..) | Step::Operate(_) => (None, None),
     }
 }

@@ -1,23 +1,22 @@
 //! A seeded simulation of the registry as users see it. `README.md` beside this file explains it.
 
+mod coverage;
 mod generate;
 mod model;
 mod names;
 mod play;
+mod possible;
 mod product;
 mod report;
 mod run;
 mod shrink;
 mod step;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Mutex;
 
 use gossamer_test_stores::Postgres;
 
-use crate::generate::Generator;
-use crate::names::Kind;
 use crate::product::Storage;
 use crate::run::Record;
 use crate::step::Step;
@@ -28,15 +27,14 @@ const ACTIONS: usize = 250;
 /// A run also waits for restarts and outages, so this many keep one processor busy.
 const RUNS_PER_PROCESSOR: usize = 2;
 
-/// Between them, these have every kind.
-const USUAL_SEEDS: [u64; 3] = [5, 6, 21];
+/// Between them, these meet every rule. After a change of the model or the generator, the next test names others.
+const USUAL_SEEDS: &[u64] = &[5, 6, 21];
 
 #[test]
-fn the_usual_seeds_have_every_kind() {
-    let kinds = |seed| Generator::new(seed).kinds;
-    let usual: BTreeSet<_> = USUAL_SEEDS.into_iter().flat_map(kinds).collect();
-    let choice: Vec<_> = (0..40).map(|seed| (seed, kinds(seed))).collect();
-    assert_eq!(usual.len(), Kind::ALL.len(), "choose others from {choice:?}");
+fn the_usual_seeds_meet_every_rule() {
+    let met_by = |seed| coverage::met(&generate::steps(seed, ACTIONS));
+    let missed = &coverage::all() - &USUAL_SEEDS.iter().copied().flat_map(met_by).collect();
+    assert!(missed.is_empty(), "they miss {missed:?}; {}", coverage::choice(met_by));
 }
 
 #[test]
@@ -77,7 +75,9 @@ fn simulate(storage: Storage) {
             (first.unwrap_or(0)..).take((steps.unwrap_or(1) as usize).div_ceil(ACTIONS)).collect()
         }
     };
-    each(seeds, storage, |seed| (format!("GOSSAMER_SEED={seed}"), run::of_seed(seed, ACTIONS, storage)));
+    each(seeds, storage, |seed| {
+        (format!("GOSSAMER_SEED={seed}"), run::of_steps(&generate::steps(seed, ACTIONS), storage))
+    });
 }
 
 /// Makes all runs, and then fails if any has found a fault.

@@ -7,19 +7,24 @@ mod changes;
 mod clean_up;
 mod copies;
 mod deleting;
+mod dry;
 pub mod exceptions;
 mod images;
 mod operations;
+pub mod orders;
+mod platforms;
 pub mod quota;
 pub mod reading;
 mod repository;
 mod rights;
+mod rule;
 mod settings;
 mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::repository::Repository;
+pub use self::rule::Rule;
 use self::settings::Settings;
 use crate::names::{Build, Item, Kind, Package, Place, Repo, Team, Who};
 use crate::step::Step;
@@ -42,8 +47,8 @@ pub struct Model {
     /// When the whole registry was last restored.
     restored: Option<Time>,
     backup: Option<(Settings, BTreeMap<Repo, Repository>)>,
-    /// The bytes that the product has last reported, which were found to agree with the model.
-    pub usage: BTreeMap<Team, u64>,
+    /// The bytes that the product has last reported, which were found to agree with the model. None among actions at once.
+    pub usage: Option<BTreeMap<Team, u64>>,
 }
 
 /// A run takes far less than an hour, so only waiting makes things older. The number of the step orders the rest.
@@ -56,7 +61,8 @@ struct Time {
 #[derive(Clone, Debug, Default)]
 struct Upstream {
     offers: BTreeMap<(Kind, Item), Build>,
-    ever_offered: BTreeSet<(Kind, Item)>,
+    /// Each with the hour of the run at which the upstream says that it was published.
+    ever_offered: BTreeMap<(Kind, Item), i64>,
     ever_withdrawn: BTreeSet<(Kind, Item)>,
     is_down: bool,
 }
@@ -65,7 +71,7 @@ struct Upstream {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Accept,
-    Refuse(&'static str),
+    Refuse(Rule),
     /// Both answers are right. The model follows the product.
     Either,
     /// The model could not tell what the step has done, so it is not played.
@@ -91,7 +97,7 @@ impl Model {
             exported: None,
             restored: None,
             backup: None,
-            usage: BTreeMap::new(),
+            usage: Some(BTreeMap::new()),
         }
     }
 
@@ -102,6 +108,8 @@ impl Model {
             Step::Set(who, setting) => self.judge_setting(who, setting),
             Step::Operate(operation) => self.judge_operation(operation),
             Step::Look(who, repo, way) => self.judge_look(who, repo, way),
+            Step::Overlap(overlap) => self.judge_overlap(overlap),
+            Step::Interrupt(interruption) => self.judge_interruption(interruption),
         };
         match judgement {
             Ok(true) => Verdict::Accept,
@@ -119,6 +127,7 @@ impl Model {
             Step::Set(_, setting) => self.set(setting),
             Step::Operate(operation) => self.operate(operation),
             Step::Look(who, repo, way) => self.look(who, repo, way),
+            Step::Overlap(_) | Step::Interrupt(_) => unreachable!("its result depends on the answers"),
         }
         self.record_after(step);
         self.forget_lapsed_suppliers();
@@ -143,8 +152,8 @@ impl Model {
     }
 }
 
-fn refuse_if(holds: bool, reason: &'static str) -> Result<(), Verdict> {
-    if holds { Err(Verdict::Refuse(reason)) } else { Ok(()) }
+fn refuse_if(holds: bool, rule: Rule) -> Result<(), Verdict> {
+    if holds { Err(Verdict::Refuse(rule)) } else { Ok(()) }
 }
 
 fn skip_if(holds: bool) -> Result<(), Verdict> {

@@ -23,6 +23,8 @@ macro_rules! words {
     };
 }
 
+pub(crate) use words;
+
 words!(Kind { Image = "image", Npm = "npm", Maven = "maven", Pypi = "pypi", Yum = "yum", Static = "static", });
 words!(Team { Shop = "shop", Web = "web", });
 words!(Role { Reader = "reader", Developer = "developer", Maintainer = "maintainer", Owner = "owner", });
@@ -118,7 +120,11 @@ impl Kind {
 
     /// The builds that users publish. Those of upstreams follow them.
     pub fn builds(self) -> std::ops::Range<Build> {
-        if matches!(self, Self::Image | Self::Static) { 0..4 } else { 0..2 }
+        match self {
+            Self::Image => 0..6,
+            Self::Static => 0..4,
+            Self::Npm | Self::Maven | Self::Pypi | Self::Yum => 0..2,
+        }
     }
 
     pub fn can_include(self) -> bool {
@@ -143,6 +149,15 @@ impl Kind {
     }
 }
 
+/// The images that this one lists. The last two builds of images are indexes, which share a platform.
+pub fn platforms(kind: Kind, build: Build) -> &'static [Build] {
+    match (kind, build) {
+        (Kind::Image, 4) => &[0, 1],
+        (Kind::Image, 5) => &[1, 2],
+        _ => &[],
+    }
+}
+
 impl Who {
     pub const USERS: &[Self] = &[Self::Ann, Self::Bob, Self::Eve];
 
@@ -155,6 +170,11 @@ impl Package {
     pub fn items(self) -> impl DoubleEndedIterator<Item = Item> {
         Version::ALL.iter().map(move |version| Item(self, *version))
     }
+}
+
+impl Item {
+    /// For the blobs of images, which do not depend on their names.
+    pub const ANY: Self = Self(Package::Lib, Version::V1);
 }
 
 impl Repo {
@@ -197,6 +217,11 @@ impl Blob {
     pub fn of(kind: Kind, item: Item, build: Build) -> Self {
         let item = (!matches!(kind, Kind::Image | Kind::Static)).then_some(item);
         Self { kind, item, build, attachment: None }
+    }
+
+    /// An index has no layer.
+    pub fn unless_index(kind: Kind, item: Item, build: Build) -> Option<Self> {
+        platforms(kind, build).is_empty().then(|| Self::of(kind, item, build))
     }
 
     /// An image has the same attachment under each of its tags.

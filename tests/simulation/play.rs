@@ -1,15 +1,16 @@
 //! Plays steps in the product and in the model, and finds where the two disagree.
 
-use std::cell::Cell;
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+mod at_once;
+mod usage;
 
-use serde_json::{Value, json};
+use std::cell::Cell;
+use std::time::{Duration, Instant};
 
 use crate::generate::touched;
 use crate::model::{Model, Verdict, exceptions};
-use crate::names::{Kind, Repo, Team, Who};
-use crate::product::{Answer, Product, Storage, formats};
+use crate::names::{Kind, Repo, Who};
+use crate::possible::Possible;
+use crate::product::{Answer, Product, Storage};
 use crate::step::{Change, Operation, Setting, Step, Way};
 
 thread_local! {
@@ -18,8 +19,10 @@ thread_local! {
 }
 
 pub struct Game {
-    pub model: Model,
+    possible: Possible,
     product: Product,
+    /// How often a request was held while another action passed, or a process was killed.
+    pub holds: usize,
 }
 
 /// Where the product and the model disagree.
@@ -32,57 +35,65 @@ pub struct Fault {
 
 impl Game {
     pub async fn start(kinds: &[Kind], storage: Storage) -> Self {
-        Self { model: Model::new(kinds), product: Product::start(kinds, storage).await }
+        let possible = Possible::new(Model::new(kinds));
+        Self { possible, product: Product::start(kinds, storage).await, holds: 0 }
+    }
+
+    pub fn model(&self) -> &Model {
+        self.possible.first()
     }
 
     /// Returns whether the step has changed the model.
     pub async fn play(&mut self, step: Step) -> Result<bool, Fault> {
-        let verdict = self.model.judge(step);
-        if verdict == Verdict::Skip {
+        if self.model().judge(step) == Verdict::Skip {
             return Ok(false);
         }
         self.product.choose_core(step);
-        let is_later = exceptions::takes_effect_later(&self.model, step);
-        if let Step::Look(who, repo, way) = step {
-            self.look(who, repo, way).await.map_err(broken("everybody reads what the model allows"))?;
-            let has_fetched = self.model.fetches(who, repo, way).is_some();
-            self.model.apply(step);
-            if !has_fetched {
-                return Ok(false);
+        let is_later = exceptions::takes_effect_later(self.model(), step);
+        let has_changed = match step {
+            Step::Overlap(overlap) => return self.overlap(overlap).await.map(|()| true),
+            Step::Interrupt(interruption) => return self.interrupt(interruption).await.map(|()| true),
+            Step::Look(who, repo, way) => {
+                self.look(who, repo, way).await.map_err(broken("everybody reads what the model allows"))?;
+                let has_fetched = self.model().fetches(who, repo, way).is_some();
+                self.possible.each(|model| model.apply(step));
+                if !has_fetched {
+                    return Ok(false);
+                }
+                true
             }
-        } else if !self.act(step, verdict).await? {
+            Step::Change(..) | Step::Set(..) | Step::Operate(_) => self.act(step).await?,
+        };
+        if !has_changed {
             self.compare_usage().await.map_err(broken("a refused step changes nothing"))?;
             return Ok(false);
         }
         self.catch_up(step).await?;
         if is_later {
-            patiently(async || self.compare_indexes(step).await).await.map_err(broken("indexes follow"))?;
-            patiently(async || self.compare_usage().await).await
+            self.until_agreed(&looks_at_indexes(self.model(), step))
+                .await
+                .map_err(broken("indexes follow"))?;
         } else {
-            self.compare_usage().await
+            self.compare_usage().await.map_err(broken("usage is the sum of what is live"))?;
         }
-        .map_err(broken("usage is the sum of what is live"))?;
         Ok(true)
     }
 
     /// Returns whether the product has accepted the step.
-    async fn act(&mut self, step: Step, verdict: Verdict) -> Result<bool, Fault> {
-        let before = if verdict == Verdict::Accept { None } else { Some(self.traces(step).await) };
-        let answer = self
-            .product
-            .act(&self.model, step)
-            .await
-            .map_err(broken("previews and subscribers are right"))?;
-        let compared = compare_answer(verdict, &answer);
-        let compared = compared.map_err(|detail| format!("{detail}\n  usage before: {:?}", self.model.usage));
+    async fn act(&mut self, step: Step) -> Result<bool, Fault> {
+        let is_certain = self.model().judge(step) == Verdict::Accept;
+        let before = if is_certain { None } else { Some(self.traces(step).await) };
+        let answer = self.product.act(self.possible.first(), step).await;
+        let answer = answer.map_err(broken("previews and subscribers are right"))?;
+        let compared = self.possible.keep(|model| compare_answer(model.judge(step), &answer));
+        let compared =
+            compared.map_err(|detail| format!("{detail}\n  usage before: {:?}", self.model().usage));
         compared.map_err(broken("a step is accepted if the model allows it"))?;
         if answer.is_success() {
-            self.model.apply(step);
+            self.possible.each(|model| model.apply(step));
             return Ok(true);
         }
-        if let Step::Change(who, repo, change) = step {
-            self.model.refuse(who, repo, change);
-        }
+        self.possible.each(|model| model.refuse(step));
         let after = self.traces(step).await;
         if let Some(before) = before.filter(|before| *before != after) {
             let detail = format!("the answer is {answer}\n  before: {before}\n  after: {after}");
@@ -94,8 +105,8 @@ impl Game {
     /// Does what follows from a step outside the registry, or would happen in it within the hour.
     async fn catch_up(&mut self, step: Step) -> Result<(), Fault> {
         if let Step::Operate(Operation::Offer(kind, item, _)) = step {
-            self.product.serve_offers(&self.model);
-            if let Some(Step::Look(who, repo, way)) = self.model.look_at_offer(kind, item) {
+            self.product.serve_offers(self.possible.first());
+            if let Some(Step::Look(who, repo, way)) = self.model().look_at_offer(kind, item) {
                 self.look(who, repo, way).await.map_err(broken("indexes follow"))?;
             }
         }
@@ -108,105 +119,64 @@ impl Game {
             self.product.spread_settings().await;
         }
         if step == Step::Operate(Operation::Restore) {
-            self.product.allow_upstreams(&self.model);
+            self.product.allow_upstreams(self.model());
         }
         let is_operation =
             matches!(step, Step::Operate(Operation::Outage(_) | Operation::Apply | Operation::Restore));
         if is_operation || matches!(step, Step::Set(_, Setting::Upstream(..))) {
-            self.product.until_upstreams_are_up(&self.model).await;
+            self.product.until_upstreams_are_up(self.model()).await;
         }
         let mut due =
-            if step == Step::Operate(Operation::Apply) { self.model.wide_rules() } else { Vec::new() };
-        while let Some(step) = due.pop().or_else(|| self.model.hourly_clean_up()) {
+            if step == Step::Operate(Operation::Apply) { self.model().wide_rules() } else { Vec::new() };
+        while let Some(step) = due.pop().or_else(|| self.model().hourly_clean_up()) {
             let answer = self.product.run_without_preview(step);
             compare_answer(Verdict::Accept, &answer).map_err(broken("a clean-up can be set again"))?;
-            self.model.apply(step);
+            self.possible.each(|model| model.apply(step));
         }
         Ok(())
     }
 
-    async fn look(&self, who: Who, repo: Repo, way: Way) -> Result<(), String> {
-        let expected = self.model.expect(who, repo, way);
-        if expected.is_empty() {
+    async fn look(&mut self, who: Who, repo: Repo, way: Way) -> Result<(), String> {
+        if self.model().expect(who, repo, way).is_empty() {
             return Ok(());
         }
         let (found, answer) = self.product.look(who, repo, way).await?;
-        if expected.iter().any(|expected| expected.admits(&found)) {
-            return Ok(());
-        }
-        Err(format!("{way:?} of {repo} finds {found:?}\n  expected: {expected:?}\n  answer: {answer}"))
+        let compared = self.possible.keep(|model| model.check_look(who, repo, way, &found));
+        compared.map_err(|detail| format!("{detail}\n  answer: {answer}"))
     }
 
-    async fn compare_indexes(&self, step: Step) -> Result<(), String> {
-        // A list has the name of a plain file also if only the upstream's is stored.
-        if let Step::Change(_, repo @ Repo(Kind::Static, _), Change::Publish(item, _)) = step {
-            self.look(Who::Admin, repo, Way::Manifest(item)).await?;
-        }
-        let repos = touched(step).0.map_or(self.model.repos(), Repo::with_nested);
-        for repo in repos {
-            for package in repo.0.packages() {
-                let way = if matches!(repo.0, Kind::Pypi | Kind::Yum) {
-                    Way::Index(*package)
-                } else {
-                    Way::Console(*package)
-                };
-                if repo.1 != crate::names::Place::Group {
-                    self.look(Who::Admin, repo, way).await?;
+    /// Waits until one model agrees with the usage and with all these looks of the administrator.
+    async fn until_agreed(&mut self, looks: &[(Repo, Way)]) -> Result<(), String> {
+        patiently(async || {
+            let mut seen = Vec::new();
+            for (repo, way) in looks.iter().copied() {
+                if !self.model().expect(Who::Admin, repo, way).is_empty() {
+                    seen.push((repo, way, self.product.look(Who::Admin, repo, way).await?.0));
                 }
             }
-        }
-        Ok(())
-    }
-
-    async fn compare_usage(&mut self) -> Result<(), String> {
-        let usage = self.product.get(Who::Admin, "/api/v1/usage").await.json();
-        let mut sums = BTreeMap::<Team, u64>::new();
-        for repo in self.model.repos() {
-            let bytes = bytes_in(&usage["repositories"], "repository", &repo.long());
-            let expected = self.model.usage_of(repo, |blob| formats::content(blob).bytes.len() as u64);
-            let is_above = bytes > *expected.end() && exceptions::keeps_replaced_indexes(repo.0);
-            let excused = if is_above { self.product.bytes_of_stored_index(repo).await } else { 0 };
-            if !(*expected.start()..=expected.end() + excused).contains(&bytes) {
-                let listed = self.product.look(Who::Admin, repo, Way::Search).await.map(|(found, _)| found);
-                let index = format!("{excused} more for its index");
-                return Err(format!(
-                    "{repo} takes {bytes} bytes, and not {expected:?} and {index}\n  it has {listed:?}"
-                ));
-            }
-            *sums.entry(repo.team()).or_default() += bytes;
-        }
-        // Where the group of images records which member has a name.
-        let records = format!("{}/gossamer.cache", crate::names::Place::Group);
-        *sums.entry(Team::Web).or_default() += bytes_in(&usage["repositories"], "repository", &records);
-        if let Some((team, sum)) =
-            sums.iter().find(|(team, sum)| bytes_in(&usage["teams"], "name", &team.to_string()) != **sum)
-        {
-            return Err(format!("the repositories of {team} take {sum} bytes: {usage}"));
-        }
-        self.model.usage = sums;
-        Ok(())
-    }
-
-    /// What a refusal must leave as it is: the last change, and the exact usage wherever no blob may stay behind.
-    async fn traces(&self, step: Step) -> Value {
-        let latest = self.product.get(Who::Admin, "/api/v1/activity?limit=100").await.json();
-        let entries = latest["entries"].as_array().unwrap_or_else(|| panic!("the activity is {latest}"));
-        // A guard's refusal of an earlier download is no change, and is recorded in the background.
-        let activity = entries.iter().find(|entry| entry["action"] != "refuse");
-        let is_uploaded_to = |repo| matches!(step, Step::Change(_, it, Change::Publish(..) | Change::Attach(..)) if it == repo);
-        let mut repos = self.model.repos();
-        repos.retain(|repo| self.model.is_at_rest(*repo) && !is_uploaded_to(*repo));
-        let usage = self.product.get(Who::Admin, "/api/v1/usage").await.json();
-        let bytes =
-            |repo: Repo| (repo.to_string(), bytes_in(&usage["repositories"], "repository", &repo.long()));
-        json!({ "activity": activity, "usage": repos.into_iter().map(bytes).collect::<BTreeMap<_, _>>() })
+            self.possible.keep(|model| {
+                seen.iter()
+                    .try_for_each(|(repo, way, found)| model.check_look(Who::Admin, *repo, *way, found))
+            })
+        })
+        .await?;
+        patiently(async || self.compare_usage().await).await
     }
 }
 
-/// The bytes that a list of `gossamer usage` states for this name, or 0 if it lacks the name.
-fn bytes_in(list: &Value, field: &str, name: &str) -> u64 {
-    let entry = list.as_array().unwrap().iter().find(|entry| entry[field] == name);
-    entry.map_or(0, |entry| entry["bytes"].as_u64().unwrap())
+fn looks_at_indexes(model: &Model, step: Step) -> Vec<(Repo, Way)> {
+    let mut looks = Vec::new();
+    // A list has the name of a plain file also if only the upstream's is stored.
+    if let Step::Change(_, repo @ Repo(Kind::Static, _), Change::Publish(item, _)) = step {
+        looks.push((repo, Way::Manifest(item)));
+    }
+    let mut repos = touched(step).0.map_or(model.repos(), Repo::with_nested);
+    repos.retain(|repo| repo.1 != crate::names::Place::Group);
+    for repo in repos {
+        let way = if matches!(repo.0, Kind::Pypi | Kind::Yum) { Way::Index } else { Way::Console };
+        looks.extend(repo.0.packages().iter().map(|package| (repo, way(*package))));
+    }
+    looks
 }
 
 fn compare_answer(verdict: Verdict, answer: &Answer) -> Result<(), String> {
@@ -216,7 +186,8 @@ fn compare_answer(verdict: Verdict, answer: &Answer) -> Result<(), String> {
         Verdict::Refuse(reason) if answer.is_success() => {
             Err(format!("it was accepted, although {reason}: {answer}"))
         }
-        Verdict::Accept | Verdict::Refuse(_) | Verdict::Either | Verdict::Skip => Ok(()),
+        Verdict::Skip => Err("the model cannot follow".to_owned()),
+        Verdict::Accept | Verdict::Refuse(_) | Verdict::Either => Ok(()),
     }
 }
 

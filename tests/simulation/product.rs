@@ -2,6 +2,7 @@
 
 mod commands;
 pub mod formats;
+mod holding;
 mod looking;
 mod operating;
 mod publishing;
@@ -11,6 +12,7 @@ mod upstream;
 
 use std::fmt;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::process::Command;
 
 use bytes::Bytes;
 use gossamer_test_stores::Upstream;
@@ -20,8 +22,10 @@ use gossamer_tests::tool;
 use reqwest::header::HeaderMap;
 use reqwest::{Client, Method, RequestBuilder};
 use serde_json::Value;
+use time::OffsetDateTime;
 
 pub use self::commands::describe;
+pub use self::holding::Account;
 pub use self::storage::Storage;
 use self::storage::Stores;
 use crate::model::{Model, exceptions};
@@ -39,6 +43,17 @@ const REGISTRY: &str = "collect_seconds = 0, scrub_seconds = 0";
 
 const PASSWORD: &str = "the-password-of-all";
 
+/// Where the cores ask whether to hold a request.
+const HOLD_SOCKET: &str = "hold";
+
+/// The status of a request that has got no answer.
+const NO_ANSWER: u16 = 599;
+
+tokio::task_local! {
+    /// The core of one of several actions at once.
+    static CORE: usize;
+}
+
 pub struct Product {
     mesh: TestMesh,
     stores: Stores,
@@ -52,6 +67,7 @@ pub struct Product {
     /// The base URL of each core, and which of them the present step uses.
     cores: Vec<String>,
     core: usize,
+    started: OffsetDateTime,
     hours_ahead: u64,
 }
 
@@ -70,7 +86,11 @@ impl Product {
         let stores = Stores::new(storage);
         let mut mesh = TestMesh::private(PROGRAMS, &stores.settings());
         std::fs::write(mesh.path("clock"), 0_i64.to_ne_bytes()).unwrap();
-        let enter = vec!["env".to_owned(), format!("SIMULATED_CLOCK={}", mesh.path("clock").display())];
+        let enter = vec![
+            "env".to_owned(),
+            format!("SIMULATED_CLOCK={}", mesh.path("clock").display()),
+            format!("GOSSAMER_HOLD={}", mesh.path(HOLD_SOCKET).display()),
+        ];
         mesh.set_environment(Environment { ip: "127.0.0.1".to_owned(), enter });
         mesh.start_core();
         let mut cores = vec![mesh.base()];
@@ -89,6 +109,7 @@ impl Product {
             robot_token: String::new(),
             cores,
             core: 0,
+            started: OffsetDateTime::now_utc().truncate_to_second(),
             hours_ahead: 0,
         };
         product.set_up().await
@@ -114,9 +135,7 @@ impl Product {
 
     /// Plays a step that is no look. A preview that differs from its run is an error.
     pub async fn act(&mut self, model: &Model, step: Step) -> Result<Answer, String> {
-        if let Step::Change(who, repo, change) = step
-            && let Some(answer) = self.change_as_client(model, who, repo, change).await
-        {
+        if let Some(answer) = self.change_as_client(model, step).await {
             return Ok(answer);
         }
         if let Step::Operate(operation) = step {
@@ -126,9 +145,7 @@ impl Product {
             Some((who, command)) if exceptions::may_preview_without_rights(step, model.judge(step)) => {
                 Ok(self.run(who, &command))
             }
-            Some((who, command)) => {
-                self.previewed(model, who, &command.replace("UPSTREAM/", &self.upstream.url("")), step)
-            }
+            Some((who, command)) => self.previewed(model, who, &command, step),
             None => Ok(Answer::default()),
         }
     }
@@ -138,12 +155,19 @@ impl Product {
         self.core = BuildHasherDefault::<DefaultHasher>::default().hash_one(step) as usize % self.cores.len();
     }
 
+    fn base(&self) -> &str {
+        &self.cores[CORE.try_get().unwrap_or(self.core)]
+    }
+
     fn run(&self, who: Who, command: &str) -> Answer {
+        Answer::of(&mut self.command(who, command))
+    }
+
+    fn command(&self, who: Who, command: &str) -> Command {
+        let command = command.replace("UPSTREAM/", &self.upstream.url(""));
         let mut program = self.mesh.command();
         program.args(command.split(' ')).args(["--output", "json"]).current_dir(self.mesh.path(""));
-        program
-            .env("GOSSAMER_ADDRESS", &self.cores[self.core])
-            .env("XDG_CONFIG_HOME", self.mesh.path("home"));
+        program.env("GOSSAMER_ADDRESS", self.base()).env("XDG_CONFIG_HOME", self.mesh.path("home"));
         // Reading the machine's certificates would take longer than the rest of a command. A bucket's client needs some.
         if !self.stores.is_shared() {
             program.env("SSL_CERT_FILE", "/dev/null").env("SSL_CERT_DIR", "");
@@ -154,13 +178,7 @@ impl Product {
             Who::Visitor => program.env_remove("GOSSAMER_TOKEN"),
             Who::Ann | Who::Bob | Who::Eve => program.env("GOSSAMER_TOKEN", format!("{who}:{PASSWORD}")),
         };
-        let output = tool::output(&mut program);
-        Answer {
-            status: output.status.code().map_or(u16::MAX, |code| code as u16),
-            body: output.stdout.into(),
-            complaint: String::from_utf8_lossy(&output.stderr).into_owned(),
-            ..Answer::default()
-        }
+        program
     }
 
     fn administer(&self, command: &str) -> Answer {
@@ -170,7 +188,7 @@ impl Product {
     }
 
     fn request(&self, who: Who, method: Method, path: &str) -> RequestBuilder {
-        let request = self.client.request(method, format!("{}{path}", self.cores[self.core]));
+        let request = self.client.request(method, format!("{}{path}", self.base()));
         match who {
             Who::Admin => request.bearer_auth(ADMIN_TOKEN),
             Who::Robot => request.bearer_auth(&self.robot_token),
@@ -185,16 +203,33 @@ impl Product {
 }
 
 impl Answer {
+    fn of(command: &mut Command) -> Self {
+        let output = tool::output(command);
+        Self {
+            status: output.status.code().map_or(u16::MAX, |code| code as u16),
+            body: output.stdout.into(),
+            complaint: String::from_utf8_lossy(&output.stderr).into_owned(),
+            ..Self::default()
+        }
+    }
+
     /// Like a client, it asks again while a guard awaits a verdict.
     async fn to(request: RequestBuilder) -> Self {
         gossamer_tests::wait::until("the guard has a verdict", async || {
-            let response = request.try_clone().unwrap().send().await.unwrap();
-            let (status, headers) = (response.status().as_u16(), response.headers().clone());
-            let answer =
-                Self { status, headers, body: response.bytes().await.unwrap(), complaint: String::new() };
+            let answer = Self::receive(request.try_clone().unwrap()).await.unwrap_or_else(|error| Self {
+                status: NO_ANSWER,
+                complaint: format!("{error:?}"),
+                ..Self::default()
+            });
             if answer.header("gossamer-code") == "awaiting_verdict" { Err(answer) } else { Ok(answer) }
         })
         .await
+    }
+
+    async fn receive(request: RequestBuilder) -> reqwest::Result<Self> {
+        let response = request.send().await?;
+        let (status, headers) = (response.status().as_u16(), response.headers().clone());
+        Ok(Self { status, headers, body: response.bytes().await?, complaint: String::new() })
     }
 
     pub fn is_success(&self) -> bool {

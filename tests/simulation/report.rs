@@ -22,7 +22,8 @@ pub fn progress(name: &str, record: &Record) {
     let looks = record.steps.iter().filter(|(step, _)| step.is_look()).count();
     let changes = record.steps.iter().filter(|(_, has_changed)| *has_changed).count();
     let end = record.fault.as_ref().map_or("no fault", |fault| fault.promise);
-    eprintln!("{name}: {} actions, {changes} accepted, {looks} looks: {end}", record.steps.len() - looks);
+    let (actions, holds) = (record.steps.len() - looks, record.holds);
+    eprintln!("{name}: {actions} actions, {changes} accepted, {holds} held, {looks} looks: {end}");
     // Shrinking begins only when all runs have ended, which can take an hour.
     if let Some(fault) = &record.fault {
         eprintln!("  {}\n  {} has all steps", fault.detail, save(name, record).display());

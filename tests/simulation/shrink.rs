@@ -83,6 +83,7 @@ mod tests {
         let needed = [wait(17), wait(600), wait(999)];
         let play = |steps: &[Step]| Record {
             steps: steps.iter().map(|step| (*step, true)).collect(),
+            holds: 0,
             fault: needed
                 .iter()
                 .all(|step| steps.contains(step))

@@ -1,5 +1,6 @@
 //! What can happen in a simulation. Any list of steps can be played, so that a shrunk list can too.
 
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,38 @@ pub enum Step {
     Operate(Operation),
     /// Looks are steps too, since a fault may need an earlier look that has filled a cache.
     Look(Who, Repo, Way),
+    Overlap(Overlap),
+    Interrupt(Interruption),
+}
+
+/// A step that can overlap with others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Action {
+    Change(Who, Repo, Change),
+    Set(Who, Setting),
+    Fetch(Who, Repo, Item),
+}
+
+/// An action that stops at a point: 1 is before its first commit, 2 after that, 3 before the second, and so on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Held {
+    pub action: Action,
+    pub point: u8,
+}
+
+/// The last action runs while the others are held. Then those go on together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Overlap {
+    pub first: Held,
+    pub second: Option<Held>,
+    pub last: Action,
+}
+
+/// The cores or the action's plugin are killed while it is held. After their restart, the user repeats it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Interruption {
+    pub held: Held,
+    pub is_plugin: bool,
 }
 
 /// A change of a repository's content.
@@ -22,6 +55,8 @@ pub enum Step {
 pub enum Change {
     /// Also moves an image's tag, and npm's `latest`.
     Publish(Item, Build),
+    /// An image by its digest, as the platforms of an index are pushed.
+    Push(Build),
     MoveLatest(Item),
     Attach(Item, Form),
     Delete(Item, Deleting),
@@ -68,6 +103,8 @@ pub enum Setting {
     Reader(Repo, Who, bool),
     PatternReader(Kind, Pattern, Who, bool),
     Upstream(Kind, bool),
+    /// Of [`Setting::AGE_HOURS`], in the repository that can have the upstream.
+    MinimumAge(Kind, bool),
     Include(Kind, Place, bool),
     Keep(Scope, Option<Keep>),
     Block(Scope, Kind, Item, bool),
@@ -128,17 +165,62 @@ pub enum Way {
         build: Build,
         is_in_console: bool,
     },
+    /// An image by its digest, with its platforms and layers.
+    Image(Build),
     Attachments(Item),
     Console(Package),
     Search,
     Deletions,
 }
 
+pub fn kinds_of(steps: &[Step]) -> Vec<Kind> {
+    let kinds: BTreeSet<_> = steps.iter().flat_map(|step| step.parts()).filter_map(Step::kind).collect();
+    kinds.into_iter().collect()
+}
+
 impl Keep {
     pub const HOURS: u64 = 48;
 }
 
+impl Action {
+    pub fn of(step: Step) -> Option<Self> {
+        match step {
+            Step::Change(who, repo, change) => Some(Self::Change(who, repo, change)),
+            Step::Set(who, setting) => Some(Self::Set(who, setting)),
+            Step::Look(who, repo, Way::File(item)) => Some(Self::Fetch(who, repo, item)),
+            Step::Look(..) | Step::Operate(_) | Step::Overlap(_) | Step::Interrupt(_) => None,
+        }
+    }
+
+    pub fn step(self) -> Step {
+        match self {
+            Self::Change(who, repo, change) => Step::Change(who, repo, change),
+            Self::Set(who, setting) => Step::Set(who, setting),
+            Self::Fetch(who, repo, item) => Step::Look(who, repo, Way::File(item)),
+        }
+    }
+}
+
+impl Overlap {
+    pub fn held(self) -> impl Iterator<Item = Held> {
+        [self.first].into_iter().chain(self.second)
+    }
+
+    pub fn actions(self) -> Vec<Action> {
+        self.held().map(|held| held.action).chain([self.last]).collect()
+    }
+}
+
 impl Step {
+    /// Itself, or the steps that it plays at once or interrupts.
+    pub fn parts(self) -> Vec<Self> {
+        match self {
+            Self::Overlap(overlap) => overlap.actions().into_iter().map(Action::step).collect(),
+            Self::Interrupt(interruption) => vec![interruption.held.action.step()],
+            Self::Change(..) | Self::Set(..) | Self::Operate(_) | Self::Look(..) => vec![self],
+        }
+    }
+
     pub fn is_look(self) -> bool {
         matches!(self, Self::Look(..))
     }
@@ -150,7 +232,7 @@ impl Step {
             (Self::Set(_, one), Self::Set(_, other)) => discriminant(&one) == discriminant(&other),
             (Self::Operate(one), Self::Operate(other)) => discriminant(&one) == discriminant(&other),
             (Self::Look(.., one), Self::Look(.., other)) => discriminant(&one) == discriminant(&other),
-            _ => false,
+            _ => discriminant(&self) == discriminant(&other),
         }
     }
 
@@ -161,17 +243,21 @@ impl Step {
             Self::Set(_, setting) => setting.kind(),
             Self::Operate(Operation::RestartPlugin(kind) | Operation::Offer(kind, ..)) => Some(kind),
             Self::Operate(_) => None,
+            Self::Overlap(_) | Self::Interrupt(_) => self.parts().into_iter().find_map(Self::kind),
         }
     }
 }
 
 impl Setting {
+    pub const AGE_HOURS: u64 = 100;
+
     fn kind(self) -> Option<Kind> {
         match self {
             Self::Rule(_, Some((repo, _))) | Self::Reader(repo, ..) | Self::Keep(Scope::Repo(repo), _) => {
                 Some(repo.0)
             }
             Self::Upstream(kind, _)
+            | Self::MinimumAge(kind, _)
             | Self::PatternReader(kind, ..)
             | Self::Keep(Scope::Pattern(kind, _), _)
             | Self::Include(kind, ..)

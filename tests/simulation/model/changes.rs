@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::repository::Artifact;
 use super::rights::Right;
-use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
+use super::{Judgement, Model, Rule, Verdict, exceptions, refuse_if, skip_if};
 use crate::names::{Blob, Build, Form, Item, Kind, Place, Repo, Who};
-use crate::step::Change;
+use crate::step::{Action, Change, Step};
 
 impl Model {
     pub(super) fn judge_change(&self, who: Who, repo: Repo, change: Change) -> Judgement {
@@ -15,16 +15,20 @@ impl Model {
         if repo.1 == Place::Snapshot && !is_about_snapshot {
             refuse_if(
                 self.at(repo).snapshot_of.is_some() && self.would_change(repo, change),
-                "it is a snapshot",
+                Rule::Snapshot,
             )?;
             return Err(Verdict::Skip);
         }
         match change {
             Change::Publish(item, build) => self.judge_publish(who, repo, item, build),
+            Change::Push(build) => {
+                self.need(who, &[Right::Create], repo)?;
+                self.room(repo, &BTreeSet::from([Blob::of(repo.0, Item::ANY, build)]), 0)
+            }
             Change::MoveLatest(item) => {
                 skip_if(self.at(repo).latest.get(&item.0) == Some(&item.1))?;
                 self.need(who, &[Right::Update], repo)?;
-                refuse_if(self.at(repo).own(item).is_none(), "it is not published here")?;
+                refuse_if(self.at(repo).own(item).is_none(), Rule::Unpublished)?;
                 Ok(true)
             }
             Change::Attach(item, form) => self.judge_attach(who, repo, item, form),
@@ -48,7 +52,7 @@ impl Model {
             Change::Snapshot { from } => self.judge_snapshot(who, repo.beside(from), repo),
             Change::DeleteSnapshot => {
                 self.need(who, &[Right::Delete], repo)?;
-                refuse_if(self.at(repo).snapshot_of.is_none(), "it is no snapshot")?;
+                refuse_if(self.at(repo).snapshot_of.is_none(), Rule::NoSnapshot)?;
                 self.check_mutable(repo, |_| true)?;
                 Ok(true)
             }
@@ -65,6 +69,7 @@ impl Model {
                     self.clean_up(repo, true);
                 }
             }
+            Change::Push(build) => self.at_mut(repo).put(Artifact::untagged(build, now), now),
             Change::MoveLatest(Item(package, version)) => {
                 self.at_mut(repo).latest.insert(package, version);
             }
@@ -94,18 +99,54 @@ impl Model {
     }
 
     /// The blob of an upload that was refused may stay behind.
-    pub fn refuse(&mut self, who: Who, repo: Repo, change: Change) {
-        let blob = if let Change::Publish(item, build) = change {
-            Some(Blob::of(repo.0, item, build))
+    pub fn refuse(&mut self, step: Step) {
+        let Step::Change(who, repo, change) = step else { return };
+        if self.may(who, Right::Create, repo) {
+            let blob = self.uploaded_blob(repo, change);
+            self.leave(repo, blob);
+        }
+    }
+
+    /// An action that has lost a race, or was interrupted, may have passed its checks in the state `before`.
+    pub(super) fn lose(&mut self, action: Action, before: &Self) {
+        let Action::Change(_, repo, change) = action else { return };
+        let copied = match change {
+            Change::Promote { from, .. } | Change::Snapshot { from } => before.at(repo.beside(from)).blobs(),
+            _ if repo.1 == Place::Group => return,
+            Change::Publish(..)
+            | Change::Push(_)
+            | Change::MoveLatest(_)
+            | Change::Attach(..)
+            | Change::Delete(..)
+            | Change::Forget(_)
+            | Change::DeleteImage { .. }
+            | Change::DeleteRepository
+            | Change::Purge(_)
+            | Change::Undo(_)
+            | Change::DeleteSnapshot
+            | Change::Restore { .. } => BTreeSet::new(),
+        };
+        self.leave(repo, copied.into_iter().chain(before.uploaded_blob(repo, change)));
+    }
+
+    fn uploaded_blob(&self, repo: Repo, change: Change) -> Option<Blob> {
+        if let Change::Publish(item, build) = change {
+            Blob::unless_index(repo.0, item, build)
+        } else if let Change::Push(build) = change {
+            Some(Blob::of(repo.0, Item::ANY, build))
         } else if let Change::Attach(item, form) = change {
             self.at(repo).own(item).map(|subject| Blob::attached(repo.0, item, subject.build, form))
         } else {
             None
-        };
-        if self.may(who, Right::Create, repo) {
-            self.at_mut(repo).was_used = true;
-            self.at_mut(repo).leftovers.extend(blob);
-            self.at_mut(repo).remains.extend(blob);
+        }
+    }
+
+    fn leave(&mut self, repo: Repo, blobs: impl IntoIterator<Item = Blob>) {
+        let repository = self.at_mut(repo);
+        repository.was_used = true;
+        for blob in blobs {
+            repository.leftovers.insert(blob);
+            repository.remains.insert(blob);
         }
     }
 
@@ -114,6 +155,7 @@ impl Model {
         let own = |item| self.at(repo).own(item);
         match change {
             Change::Publish(item, build) => own(item).is_none_or(|present| present.build != build),
+            Change::Push(build) => self.at(repo).image(build).is_none(),
             Change::MoveLatest(item) => self.at(repo).latest.get(&item.0) != Some(&item.1),
             Change::Attach(item, form) => {
                 own(item).is_some_and(|subject| !subject.attachments.contains(&form))
@@ -134,27 +176,23 @@ impl Model {
         let repository = self.at(repo);
         let present = repository.own(item);
         let replaced = present.filter(|present| present.build != build);
-        refuse_if(repository.contradicts(item, build, false), "a released name keeps its digest")?;
+        refuse_if(!repository.has_platforms_of(build), Rule::MissingPlatform)?;
+        refuse_if(repository.contradicts(item, build, false), Rule::Released)?;
         if replaced.is_some() {
-            refuse_if(self.is_immutable(repo, item), "the tag is immutable")?;
+            refuse_if(self.is_immutable(repo, item), Rule::Immutable)?;
             self.need(who, &[Right::Update], repo)?;
         }
         let taken = repository.taken.get(&item);
-        refuse_if(taken.is_some_and(|taken| *taken != build), "the name of a deleted version stays taken")?;
-        refuse_if(
-            repo.0 == Kind::Npm && (present.is_some() || taken.is_some()),
-            "npm takes each version once",
-        )?;
+        refuse_if(taken.is_some_and(|taken| *taken != build), Rule::Taken)?;
+        refuse_if(repo.0 == Kind::Npm && (present.is_some() || taken.is_some()), Rule::NpmOnce)?;
         skip_if(self.is_spared_by_undo(repo, item))?;
         if present.is_none() {
             self.check_not_hiding(repo, item)?;
-            refuse_if(
-                self.is_too_old_to_add(repo, item, repo.0 == Kind::Npm),
-                "the clean-up would delete it at once",
-            )?;
+            refuse_if(self.is_too_old_to_add(repo, item, repo.0 == Kind::Npm), Rule::TooOld)?;
         }
         let freed = replaced.map_or(0, |replaced| replaced.blobs(repo.0).len());
-        let has_room = self.room(repo, &BTreeSet::from([Blob::of(repo.0, item, build)]), freed)?;
+        let has_room =
+            self.room(repo, &BTreeSet::from_iter(Blob::unless_index(repo.0, item, build)), freed)?;
         skip_if(!has_room && exceptions::may_stop_halfway(repo.0))?;
         Ok(has_room)
     }
@@ -162,12 +200,9 @@ impl Model {
     /// Builds would break if a package hid the one that an upstream has served, here or through the group.
     pub(super) fn check_not_hiding(&self, repo: Repo, item: Item) -> Result<(), Verdict> {
         self.check_one_source(repo, item.0)?;
-        refuse_if(self.would_hide(repo, item), "it would hide what the upstream has served")?;
+        refuse_if(self.would_hide(repo, item), Rule::Hides)?;
         let may_replace = self.may_replace_served(repo, item);
-        refuse_if(
-            may_replace && repo.1 == Place::Shop,
-            "it would replace a version that the upstream has served",
-        )?;
+        refuse_if(may_replace && repo.1 == Place::Shop, Rule::ReplacesServed)?;
         // The model does not know whether the group has served that version.
         skip_if(may_replace)
     }

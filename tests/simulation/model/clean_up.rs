@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use super::platforms::with_platforms;
 use super::repository::{Artifact, Repository};
 use super::{Model, Time};
-use crate::names::{Build, Item, Kind, Pattern, Repo, Scope, Who};
+use crate::names::{Build, Item, Kind, Pattern, Repo, Scope, Who, platforms};
 use crate::step::{Keep, Setting, Step};
 
 impl Model {
@@ -110,18 +111,27 @@ impl Model {
         if rule.is_only_fetched {
             return BTreeSet::new();
         }
-        let (mut untagged, mut tagged): (Vec<_>, Vec<_>) =
-            self.at(repo).live.iter().filter(|it| !it.is_restored).partition(|it| it.names.is_empty());
-        tagged.retain(|image| !self.has_immutable_tag(repo, image));
+        let repository = self.at(repo);
+        let is_fixed = |image: &Artifact| image.is_restored || self.has_immutable_tag(repo, image);
+        let (untagged, mut tagged): (Vec<_>, Vec<_>) =
+            repository.live.iter().partition(|it| it.names.is_empty());
+        let of_tagged: BTreeSet<_> = tagged.iter().flat_map(|index| platforms(repo.0, index.build)).collect();
+        tagged.retain(|image| !is_fixed(image));
         tagged.sort_by_key(|image| Reverse(image.names.values().max()));
-        untagged.retain(|image| {
+        // A tagged platform is not counted. It stays with its index, and if the rule would keep it as a version.
+        let is_platform = |image: &&Artifact| of_tagged.contains(&image.build);
+        let mut surplus = self.beyond(rule, tagged.iter().copied().filter(|image| !is_platform(image)));
+        surplus.extend(self.beyond(rule, tagged.into_iter()).into_iter().filter(is_platform));
+        surplus.extend(untagged.into_iter().filter(|image| {
             let is_abandoned = self.hours_since(image.pushed.max(image.lost_tag)) >= Keep::HOURS;
-            rule.has_untagged_for && is_abandoned
-        });
+            repository.is_listed(image.build) || (rule.has_untagged_for && is_abandoned && !image.is_restored)
+        }));
         let is_spared =
-            |image: &&Artifact| has_grace && self.hours_since(image.pushed.max(image.attached)) == 0;
-        let surplus = self.beyond(rule, tagged.into_iter()).into_iter().chain(untagged);
-        surplus.filter(|image| !is_spared(image)).map(|image| image.build).collect()
+            |image: &Artifact| has_grace && self.hours_since(image.pushed.max(image.attached)) == 0;
+        let surplus: BTreeSet<_> =
+            surplus.into_iter().filter(|it| !is_spared(it)).map(|it| it.build).collect();
+        let kept = repository.live.iter().map(|image| image.build).filter(|build| !surplus.contains(build));
+        &surplus - &with_platforms(kept)
     }
 
     /// Those that no part of the rule keeps. The ones to keep come first.

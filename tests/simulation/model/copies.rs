@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::repository::{Artifact, Repository};
 use super::rights::Right;
-use super::{Judgement, Model, Time, Verdict, exceptions, refuse_if, skip_if};
+use super::{Judgement, Model, Rule, Time, Verdict, exceptions, refuse_if, skip_if};
 use crate::names::{Form, Item, Kind, Repo, Scope, Who};
 
 impl Model {
@@ -18,7 +18,7 @@ impl Model {
         skip_if(source == target)?;
         self.need(who, &[Right::Pull], source)?;
         self.need(who, &[Right::Promote], target)?;
-        let artifact = self.at(source).own(item).ok_or(Verdict::Refuse("the source has not published it"))?;
+        let artifact = self.at(source).own(item).ok_or(Verdict::Refuse(Rule::NotInSource))?;
         let present = self.at(target).own(item);
         skip_if(
             present.is_some_and(|present| exceptions::may_share_manifest(target.0, [present, artifact])),
@@ -28,19 +28,16 @@ impl Model {
             !artifact.attachments.is_empty()
                 && !exceptions::is_same_manifest(target.0, [present.upload, artifact.upload])
         });
-        refuse_if(lacks_attachments, "the attachments do not name the target's upload")?;
+        refuse_if(lacks_attachments, Rule::ForeignAttachments)?;
         let replaced = present.filter(|present| present.build != artifact.build);
-        refuse_if(
-            self.at(target).contradicts(item, artifact.build, false),
-            "a released name keeps its digest",
-        )?;
+        refuse_if(self.at(target).contradicts(item, artifact.build, false), Rule::Released)?;
         if replaced.is_some() {
-            refuse_if(!is_forced, "the target has other content")?;
-            refuse_if(self.is_immutable(target, item), "the tag is immutable")?;
+            refuse_if(!is_forced, Rule::NeedsForce)?;
+            refuse_if(self.is_immutable(target, item), Rule::Immutable)?;
             self.need(who, &[Right::Update], target)?;
         }
         let is_taken = self.at(target).taken.get(&item).is_some_and(|taken| *taken != artifact.build);
-        refuse_if(is_taken, "the name of a deleted version stays taken")?;
+        refuse_if(is_taken, Rule::Taken)?;
         let is_blocked_in_target = if target.0 == Kind::Image {
             self.is_build_blocked(target, artifact.build)
         } else {
@@ -48,23 +45,27 @@ impl Model {
         };
         let is_blocked = self.is_blocked(source, item) || is_blocked_in_target;
         let is_new = present.is_none() || replaced.is_some();
+        let blobs = self.at(source).blobs_of(artifact);
+        // A team counts what it stores once.
+        let room =
+            |freed| if source.team() == target.team() { Ok(true) } else { self.room(target, &blobs, freed) };
         // Such a promotion copies little or nothing, so a guard or a quota may have nothing to refuse.
         if !is_new {
-            skip_if(is_blocked || self.room(target, &artifact.blobs(target.0), 0) != Ok(true))?;
+            skip_if(is_blocked || room(0) != Ok(true))?;
             skip_if(self.check_not_hiding(target, item).is_err())?;
         }
-        refuse_if(is_blocked, "a guard refuses it")?;
+        refuse_if(is_blocked, Rule::Guard)?;
         let is_latest = self.moves_latest([source, target], item);
         if is_latest && self.at(target).latest.contains_key(&item.0) {
             self.need(who, &[Right::Update], target)?;
         }
         refuse_if(
             present.is_none() && self.is_too_old_to_add(target, item, is_latest),
-            "the clean-up would delete it",
+            Rule::TooOldToPromote,
         )?;
         self.check_not_hiding(target, item)?;
         let freed = replaced.map_or(0, |replaced| replaced.blobs(target.0).len());
-        skip_if(!self.room(target, &artifact.blobs(target.0), freed)?)?;
+        skip_if(!room(freed)?)?;
         Ok(true)
     }
 
@@ -72,6 +73,7 @@ impl Model {
         let now = self.now;
         let moves_latest = self.moves_latest([source, target], item);
         let artifact = self.at(source).own(item).unwrap().clone();
+        self.copy_platforms([source, target], artifact.build);
         let repository = self.at_mut(target);
         if repository.own(item).is_some_and(|present| present.build == artifact.build) {
             let present = repository.own_mut(item);
@@ -102,13 +104,15 @@ impl Model {
         self.need(who, &[Right::Pull], source)?;
         self.need(who, &[Right::Create], target)?;
         if self.has_upstream(source) {
+            // The model does not know what a snapshot withholds.
+            skip_if(self.has_minimum_age(source))?;
             // The snapshot gets the URL of the upstream.
             skip_if(self.at(target).snapshot_of == Some(source.1))?;
             self.need(who, &[Right::Configure], source)?;
         }
         if let Some(place) = self.at(target).snapshot_of {
             skip_if(place == source.1)?;
-            return Err(Verdict::Refuse("it is the snapshot of another repository"));
+            return Err(Verdict::Refuse(Rule::OtherSnapshot));
         }
         let blobs: BTreeSet<_> = self.served(source).flat_map(|artifact| artifact.blobs(source.0)).collect();
         skip_if(blobs.is_empty())?;
@@ -152,6 +156,7 @@ impl Model {
         for repo in repo.with_nested() {
             // The model does not know how settings come back.
             skip_if(settings.keep.contains_key(&Scope::Repo(repo)) || settings.upstreams.contains(&repo.0))?;
+            skip_if([settings, &self.settings].iter().any(|it| it.minimum_ages.contains(&repo.0)))?;
             // Settings without an upstream replace the present ones, and the model cannot tell them from none.
             skip_if(overwrites && self.has_upstream(repo))?;
             skip_if(self.rule_of(repo).is_some() && repo.0 != Kind::Image)?;
@@ -170,6 +175,10 @@ impl Model {
             skip_if(!now.ended_blocks.is_empty() && (then.live.is_empty() || !now.live.is_empty()))?;
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
             skip_if(exceptions::has_package_without_files(then))?;
+            // The model does not know the dates with which platforms come back.
+            skip_if(
+                then.live.iter().any(|image| then.is_listed(image.build) && now.image(image.build).is_none()),
+            )?;
             // Such a restore fails for that package, and brings the rest.
             let hides = |item| self.would_hide(repo, item) || self.may_replace_served(repo, item);
             skip_if(then.live.iter().any(|file| !file.is_fetched && hides(file.item())))?;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::repository::{Artifact, Deletion};
 use super::rights::Right;
-use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
-use crate::names::{Build, Item, Kind, Package, Place, Repo, Scope, Who};
+use super::{Judgement, Model, Rule, Verdict, exceptions, refuse_if, skip_if};
+use crate::names::{self, Build, Item, Kind, Package, Place, Repo, Scope, Who};
 use crate::step::Deleting;
 
 /// What an undo of one name would bring back.
@@ -23,7 +23,7 @@ impl Model {
         let repository = self.at(repo);
         skip_if(how == Deleting::ThroughV2 && self.leaves_name_taken(repo, item))?;
         if repository.own(item).is_some() {
-            refuse_if(self.is_immutable(repo, item), "the tag is immutable")?;
+            refuse_if(self.is_immutable(repo, item), Rule::Immutable)?;
             return Ok(true);
         }
         match how {
@@ -32,7 +32,7 @@ impl Model {
                 Ok(false)
             }
             Deleting::Plain | Deleting::Forget | Deleting::Forever | Deleting::ThroughV2 => {
-                Err(Verdict::Refuse("it is not published here"))
+                Err(Verdict::Refuse(Rule::Unpublished))
             }
         }
     }
@@ -81,7 +81,8 @@ impl Model {
         let repository = self.at(repo);
         let was_deleted = repository.deleted.iter().any(|deletion| deletion.artifact.build == build);
         let is_live = repository.image(build).is_some();
-        refuse_if(!(is_live || (is_forever && was_deleted)), "there is no such image")?;
+        refuse_if(!(is_live || (is_forever && was_deleted)), Rule::NoImage)?;
+        refuse_if(is_live && repository.is_listed(build), Rule::ListedPlatform)?;
         self.check_mutable(repo, |image| image.build == build)?;
         Ok(is_live)
     }
@@ -92,9 +93,16 @@ impl Model {
             self.free_leftovers(repo);
         }
         let repository = self.at_mut(repo);
-        repository.delete(now, |image| image.build == build);
+        if !repository.delete(now, |image| image.build == build).is_empty() {
+            repository.delete_platforms(build, now);
+        }
         if is_forever {
             repository.deleted.retain(|deletion| deletion.artifact.build != build);
+            // `operating/deleting.md`: its platforms go for good too, as far as nothing else has them.
+            let platforms = repository.deleted.iter_mut();
+            platforms
+                .filter(|it| names::platforms(repo.0, build).contains(&it.artifact.build))
+                .for_each(|it| it.is_kept = false);
         }
     }
 
@@ -105,7 +113,7 @@ impl Model {
         }
         self.check_mutable(repo, |_| true)?;
         // A group of images includes a prefix, which stays.
-        refuse_if(repo.0 != Kind::Image && self.is_bound_by_group(repo), "a group includes it")?;
+        refuse_if(repo.0 != Kind::Image && self.is_bound_by_group(repo), Rule::Member)?;
         Ok(!self.at(repo).live.is_empty())
     }
 
@@ -143,7 +151,7 @@ impl Model {
         // An own file and a fetched one come back one after the other, so one may fail alone.
         skip_if(returns.len() > 1)?;
         let Return { artifact, is_kept, is_overwritten, .. } =
-            returns.first().ok_or(Verdict::Refuse("it was not deleted"))?;
+            returns.first().ok_or(Verdict::Refuse(Rule::NotDeleted))?;
         let repository = self.at(repo);
         skip_if(!is_kept && exceptions::may_undo_otherwise(repository, item, artifact))?;
         if let Some(present) = repository.find(item, artifact.is_fetched) {
@@ -151,17 +159,20 @@ impl Model {
                 self.need(who, &[Right::Update], repo)?;
                 return Ok(self.room(repo, &artifact.blobs(repo.0), present.blobs(repo.0).len())? && *is_kept);
             }
-            refuse_if(present.build != artifact.build, "something newer has the name")?;
+            refuse_if(present.build != artifact.build, Rule::Newer)?;
             return Err(Verdict::Skip);
         }
-        refuse_if(
-            !artifact.is_fetched && self.would_hide(repo, item),
-            "it would hide what the upstream has served",
-        )?;
+        refuse_if(!artifact.is_fetched && self.would_hide(repo, item), Rule::Hides)?;
         skip_if(!artifact.is_fetched && self.may_replace_served(repo, item))?;
         let is_taken = repository.contradicts(item, artifact.build, artifact.is_fetched);
-        refuse_if(is_taken, "the name belongs to other content")?;
-        Ok(self.room(repo, &artifact.blobs(repo.0), 0)? && *is_kept)
+        refuse_if(is_taken, Rule::ReleasedSince)?;
+        let mut blobs = repository.blobs_of(artifact);
+        for position in repository.deletions_of_platforms(artifact.build) {
+            let deletion = &repository.deleted[position.ok_or(Verdict::Skip)?];
+            skip_if(!deletion.is_kept)?;
+            blobs.extend(deletion.artifact.blobs(repo.0));
+        }
+        Ok(self.room(repo, &blobs, 0)? && *is_kept)
     }
 
     pub(super) fn undo(&mut self, repo: Repo, item: Item) {
@@ -177,6 +188,7 @@ impl Model {
             let (free, taken): (BTreeMap<_, _>, _) =
                 artifact.names.clone().into_iter().partition(|(name, _)| *name == item || is_free(name));
             let mut deletion = repository.deleted.remove(position);
+            let deleted = deletion.time;
             artifact.is_restored = true;
             if deletion.was_latest {
                 repository.latest.entry(item.0).or_insert(item.1);
@@ -195,7 +207,9 @@ impl Model {
             artifact.names = free;
             artifact.pushed = now;
             repository.undone = Some(now);
+            let build = artifact.build;
             repository.put(artifact, now);
+            repository.undo_platforms(build, deleted, now);
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::repository::{Artifact, Repository};
 use super::{Model, Verdict, quota};
 use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
-use crate::step::{Change, Deleting, Operation, Setting, Step, Way};
+use crate::step::{Action, Change, Deleting, Operation, Setting, Step, Way};
 
 const UNDO_HOURS: u64 = 7 * 24;
 
@@ -32,8 +32,45 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
         }
         // `operating/backup.md`: after a restore, each plugin brings itself in line with the registry.
         Step::Operate(operation) => operation == Operation::Restore,
-        Step::Set(..) => false,
+        Step::Set(..) | Step::Overlap(_) | Step::Interrupt(_) => false,
     }
+}
+
+/// `reference/storage.md`, "Requests at the same time": whether two actions at once may have a result that no order has.
+pub(super) fn may_mix(model: &Model, [one, other]: [Action; 2]) -> bool {
+    let has_several_steps = |action| match action {
+        Action::Change(_, repo, change) => match change {
+            Change::Restore { .. } => true,
+            // Its client asks for the subject first, and a version of Maven is two uploads.
+            Change::Attach(..) => true,
+            Change::Publish(..) => repo.0 == Kind::Maven,
+            Change::Push(_)
+            | Change::MoveLatest(_)
+            | Change::Delete(..)
+            | Change::Forget(_)
+            | Change::DeleteImage { .. }
+            | Change::DeleteRepository
+            | Change::Purge(_)
+            | Change::Undo(_)
+            | Change::Promote { .. }
+            | Change::Snapshot { .. }
+            | Change::DeleteSnapshot => false,
+        },
+        Action::Set(..) | Action::Fetch(..) => false,
+    };
+    let _ = model;
+    has_several_steps(one) || has_several_steps(other)
+}
+
+/// The same section: whether the repetition of an interrupted action may leave a part of it undone.
+pub(super) fn may_stay_interrupted(model: &Model, action: Action) -> bool {
+    let _ = (model, action);
+    false
+}
+
+/// `operating/deleting.md`: each undo of an overwritten file goes back once more.
+pub(super) fn acts_again(action: Action) -> bool {
+    matches!(action, Action::Change(_, _, Change::Undo(_)))
 }
 
 /// `reference/formats.md`, "Rules of `repo keep`": a preview may succeed for a user who cannot save the rule.
@@ -205,7 +242,7 @@ impl Model {
     /// `reference/formats.md`, "a refusal halfway": a snapshot of RPMs also copies their metadata, which needs room too.
     pub(super) fn may_lack_room_for_index(&self, snapshot: Repo, blobs: usize) -> bool {
         snapshot.0 == Kind::Yum
-            && self.free_bytes(snapshot.team()) < (blobs as u64 + 2) * quota::BLOB_BYTES_MAX
+            && *self.free_bytes(snapshot.team()).start() < (blobs as u64 + 2) * quota::BLOB_BYTES_MAX
     }
 
     /// `reference/formats.md`, "Released names": `/v2` deletes one file, and neither npm's tag for it nor the tombstone of

@@ -1,8 +1,9 @@
 //! The rules that only images have: immutable tags, groups of prefixes, and blocks that follow an image.
 
+use super::platforms::with_platforms;
 use super::repository::Artifact;
 use super::rights::Right;
-use super::{Judgement, Model, Verdict, refuse_if, skip_if};
+use super::{Judgement, Model, Rule, Verdict, refuse_if, skip_if};
 use crate::names::{Build, Item, Kind, Pattern, Place, Repo, Role, Scope, Team, Who};
 
 impl Model {
@@ -24,20 +25,20 @@ impl Model {
     /// For a step that would delete these images.
     pub(super) fn check_mutable(&self, repo: Repo, goes: impl Fn(&Artifact) -> bool) -> Result<(), Verdict> {
         let mut deleted = self.at(repo).live.iter().filter(|image| goes(image));
-        refuse_if(deleted.any(|image| self.has_immutable_tag(repo, image)), "a tag is immutable")
+        refuse_if(deleted.any(|image| self.has_immutable_tag(repo, image)), Rule::LosesImmutable)
     }
 
     /// Members are the prefixes `shop` and `web`, so rights on single repositories do not count.
     pub(super) fn judge_include_of_images(&self, who: Who, member: Repo, is_set: bool) -> Judgement {
         skip_if(![Place::Shop, Place::Web].contains(&member.1))?;
         skip_if(self.settings.members.contains(&member) == is_set)?;
-        refuse_if(!self.has_role(who, Team::Web, Role::Maintainer), "the role is too low")?;
+        refuse_if(!self.has_role(who, Team::Web, Role::Maintainer), Rule::Role)?;
         let may_read_all = self.has_role(who, member.team(), Role::Reader);
         // The readers of `shop/*` may pull any name directly below the prefix, which is all that the registry asks.
         let mut readers = self.settings.pattern_readers.iter();
         let is_shared = readers.any(|(kind, pattern, _)| (*kind, *pattern) == (Kind::Image, Pattern::Beside));
         skip_if(is_shared && !may_read_all)?;
-        refuse_if(is_set && !may_read_all, "a right is missing")?;
+        refuse_if(is_set && !may_read_all, Rule::Right)?;
         skip_if(!may_read_all)?;
         Ok(true)
     }
@@ -74,9 +75,10 @@ impl Model {
         self.at(repo).own(tag).is_some_and(|image| self.is_build_blocked(repo, image.build))
     }
 
-    /// A block follows the bytes: under every tag, in every repository of its guard, and in their snapshots.
+    /// A block follows the bytes: under every tag, in every repository of its guard, and in their snapshots. It covers
+    /// the platforms of an index, and an index cannot be pulled without those.
     pub(super) fn is_build_blocked(&self, repo: Repo, build: Build) -> bool {
-        self.blocked_builds(repo).any(|blocked| blocked == build)
+        !with_platforms(self.blocked_builds(repo)).is_disjoint(&with_platforms([build]))
     }
 
     /// Whether any block may concern this repository of images.

@@ -2,7 +2,7 @@
 
 use super::settings::assign;
 use super::{Judgement, Model, Upstream, skip_if};
-use crate::names::{Item, Kind, Place, Repo, Scope, Team, Who};
+use crate::names::{Item, Kind, Place, Repo, Scope, Team, Version, Who};
 use crate::step::{Operation, Setting, Step};
 
 impl Model {
@@ -64,7 +64,9 @@ impl Model {
                     ever_withdrawn.insert((kind, item));
                 }
                 if build.is_some() {
-                    ever_offered.insert((kind, item));
+                    // The first version is old when a run meets it.
+                    let age = if item.1 == Version::V1 { 1_000 } else { 0 };
+                    ever_offered.entry((kind, item)).or_insert(self.now.hours.cast_signed() - age);
                 }
                 assign(offers, (kind, item), build);
             }
@@ -99,6 +101,21 @@ impl Model {
     pub fn offers(&self, kind: Kind) -> Vec<(Item, u8)> {
         let offers = self.upstream.offers.iter().filter(|((other, _), _)| *other == kind);
         offers.map(|((_, item), build)| (*item, *build)).collect()
+    }
+
+    pub fn hour_of_offer(&self, kind: Kind, item: Item) -> i64 {
+        self.upstream.ever_offered[&(kind, item)]
+    }
+
+    /// Whether the minimum age withholds the upstream's version.
+    pub(super) fn is_too_young(&self, cache: Repo, item: Item) -> bool {
+        let age = |hour: &i64| self.now.hours.cast_signed() - hour;
+        let age = self.upstream.ever_offered.get(&(cache.0, item)).map(age);
+        self.has_minimum_age(cache) && age.is_some_and(|age| age < Setting::AGE_HOURS.cast_signed())
+    }
+
+    pub(super) fn has_minimum_age(&self, repo: Repo) -> bool {
+        repo.1 == Place::Shop && self.settings.minimum_ages.contains(&repo.0)
     }
 
     /// The kinds whose upstream is set, and answers.

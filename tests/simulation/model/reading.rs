@@ -77,6 +77,14 @@ impl Expected {
         }
     }
 
+    /// One answer that it admits.
+    pub fn example(&self) -> Found {
+        match self {
+            Exactly(found) => found.clone(),
+            Self::List { must, .. } => Found::List(must.clone()),
+        }
+    }
+
     fn names(must: impl IntoIterator<Item = Item>, may: impl IntoIterator<Item = Item>) -> Self {
         let names = must.into_iter().map(|item| (item, None)).collect();
         Self::List { must: List { names, ..List::default() }, may: may.into_iter().collect() }
@@ -120,6 +128,14 @@ impl Model {
         self.at(member).own(tag).is_some_and(passes)
     }
 
+    pub fn check_look(&self, who: Who, repo: Repo, way: Way, found: &Found) -> Result<(), String> {
+        let expected = self.expect(who, repo, way);
+        if expected.is_empty() || expected.iter().any(|expected| expected.admits(found)) {
+            return Ok(());
+        }
+        Err(format!("{way:?} of {repo} finds {found:?}\n  expected: {expected:?}"))
+    }
+
     /// The right answers. Without any, the manual does not say.
     pub fn expect(&self, who: Who, repo: Repo, way: Way) -> Vec<Expected> {
         let right = if way == Way::Deletions { Right::Delete } else { Right::Pull };
@@ -144,7 +160,12 @@ impl Model {
                 self.index(repo, supplier, package)
             }),
             Way::Manifest(item) => self.file(repo, Supplier::Published(repo), item),
-            Way::Digest { item, build, .. } => self.blob(repo, item, build),
+            Way::Digest { item, build, .. } => self.blob(who, repo, item, build),
+            Way::Image(build) => vec![Exactly(match repository.image(build) {
+                Some(_) if self.is_build_blocked(repo, build) => Found::Refused,
+                Some(_) => Found::Content(build),
+                None => Found::Missing,
+            })],
             Way::Attachments(item) => {
                 let subject = repository.own(item).filter(|_| !self.is_blocked(repo, item));
                 subject
@@ -199,6 +220,7 @@ impl Model {
             }
             Way::Manifest(_)
             | Way::Digest { .. }
+            | Way::Image(_)
             | Way::Attachments(_)
             | Way::Console(_)
             | Way::Search
@@ -214,7 +236,8 @@ impl Model {
         let may_pull = [repo, cache].iter().all(|repo| self.may(who, Right::Pull, *repo));
         let is_blocked = self.is_blocked(repo, item) || self.is_blocked(cache, item);
         let is_refused = is_blocked && !exceptions::is_judged_once_stored(repo.0);
-        let is_refused = is_refused || self.at(cache).contradicts(item, *build, true);
+        let is_refused =
+            is_refused || self.at(cache).contradicts(item, *build, true) || self.is_too_young(cache, item);
         (may_pull && !is_refused && self.at(cache).find(item, true).is_none())
             .then_some((cache, item, *build))
     }
@@ -312,7 +335,8 @@ impl Model {
         };
         let is_blocked = self.is_blocked(asked, item)
             || self.is_blocked(source, item)
-            || build.is_some_and(|build| self.is_build_blocked(asked, build));
+            || build.is_some_and(|build| self.is_build_blocked(asked, build))
+            || matches!(supplier, Supplier::Cache(cache) if self.is_too_young(cache, item));
         let is_unknown = matches!(supplier, Supplier::Cache(cache) if self.is_as_in_outage(cache, item.0));
         let is_changed = |build| matches!(supplier, Supplier::Cache(cache) if self.at(cache).contradicts(item, build, true));
         let found = match build {
@@ -332,7 +356,7 @@ impl Model {
         found.into_iter().map(Exactly).collect()
     }
 
-    fn blob(&self, repo: Repo, item: Item, build: Build) -> Vec<Expected> {
+    fn blob(&self, who: Who, repo: Repo, item: Item, build: Build) -> Vec<Expected> {
         let blob = Blob::of(repo.0, item, build);
         let repository = self.at(repo);
         let found = if repository.blobs().contains(&blob) && repo.0 == Kind::Image {
@@ -342,7 +366,14 @@ impl Model {
                 .chain(self.has_image_blocks(repo).then_some(Found::Refused))
                 .collect()
         } else if repository.blobs().contains(&blob) {
-            vec![if self.is_blocked(repo, item) { Found::Refused } else { Found::Content(build) }]
+            let is_fetched = repository.find(item, true).is_some_and(|file| file.build == build);
+            let is_withheld =
+                is_fetched && self.is_too_young(repo, item) && !self.may(who, Right::Configure, repo);
+            vec![if is_withheld || self.is_blocked(repo, item) {
+                Found::Refused
+            } else {
+                Found::Content(build)
+            }]
         } else if repository.remains.contains(&blob) {
             vec![Found::Missing, Found::Refused, Found::Content(build)]
         } else {
@@ -375,8 +406,10 @@ impl Model {
         let offered = |item| self.upstream.offers.get(&(kind, item)).copied();
         let is_blocked = |item| self.is_blocked(asked, item) || self.is_blocked(cache, item);
         // If all versions are left out, the client gets the reason.
-        let refusal =
-            (kind != Kind::Pypi && package.items().any(is_blocked)).then_some(Exactly(Found::Refused));
+        let is_young = |item| self.is_too_young(cache, item);
+        let has_reason =
+            (kind != Kind::Pypi && package.items().any(is_blocked)) || package.items().any(is_young);
+        let refusal = has_reason.then_some(Exactly(Found::Refused));
         if let Some(stale) =
             self.stale_index(cache, package, package.items().all(|item| offered(item).is_none()))
         {
@@ -388,7 +421,7 @@ impl Model {
             let Some(build) = stored.or(offered(item)) else { continue };
             let is_withdrawn = offered(item).is_none() && !self.settings.relisted.contains(&(kind, item));
             let is_hidden = is_withdrawn || is_blocked(item);
-            if is_hidden && kind != Kind::Pypi {
+            if is_young(item) || (is_hidden && kind != Kind::Pypi) {
                 continue;
             } else if self.may_be_left_out(cache, item) {
                 may.insert(item);
@@ -404,7 +437,7 @@ impl Model {
 
     /// In an outage, and once the upstream has lost a package that was fetched, clients get the stored index.
     fn stale_index(&self, cache: Repo, package: Package, is_lost: bool) -> Option<Vec<Expected>> {
-        let was_offered = |item: &Item| self.upstream.ever_offered.contains(&(cache.0, *item));
+        let was_offered = |item: &Item| self.upstream.ever_offered.contains_key(&(cache.0, *item));
         let stored = Expected::names([], package.items().filter(was_offered));
         if self.upstream.is_down {
             return Some(vec![stored, Exactly(Found::Unavailable)]);

@@ -7,7 +7,7 @@ use crate::names::{Blob, Build, Form, Item, Kind, Package, Place, Version};
 
 #[derive(Clone, Debug)]
 pub struct Repository {
-    kind: Kind,
+    pub(super) kind: Kind,
     pub(super) live: Vec<Artifact>,
     /// The oldest first.
     pub(super) deleted: Vec<Deletion>,
@@ -83,19 +83,23 @@ impl Artifact {
         }
     }
 
+    pub fn untagged(build: Build, now: Time) -> Self {
+        Self { names: BTreeMap::new(), ..Self::new(Item::ANY, build, now) }
+    }
+
     pub fn has(&self, item: Item) -> bool {
         self.names.contains_key(&item)
     }
 
     /// The name of a file. The blobs of an image do not depend on it.
     pub fn item(&self) -> Item {
-        self.names.keys().next().copied().unwrap_or(Item(Package::Lib, Version::V1))
+        self.names.keys().next().copied().unwrap_or(Item::ANY)
     }
 
     pub fn blobs(&self, kind: Kind) -> BTreeSet<Blob> {
         let attached =
             self.attachments.iter().map(|form| Blob::attached(kind, self.item(), self.build, *form));
-        attached.chain([Blob::of(kind, self.item(), self.build)]).collect()
+        attached.chain(Blob::unless_index(kind, self.item(), self.build)).collect()
     }
 }
 
@@ -144,7 +148,12 @@ impl Repository {
         self.live.iter().find(|artifact| artifact.build == build)
     }
 
-    pub(super) fn blobs(&self) -> BTreeSet<Blob> {
+    /// Those that a copy of the artifact brings.
+    pub(super) fn blobs_of(&self, artifact: &Artifact) -> BTreeSet<Blob> {
+        self.platforms_of(artifact.build).chain([artifact]).flat_map(|it| it.blobs(self.kind)).collect()
+    }
+
+    pub fn blobs(&self) -> BTreeSet<Blob> {
         self.live.iter().flat_map(|artifact| artifact.blobs(self.kind)).collect()
     }
 

@@ -1,6 +1,6 @@
 //! Who may do what, by roles, access rules and readers.
 
-use super::{Model, Verdict, refuse_if};
+use super::{Model, Rule, Verdict, refuse_if};
 use crate::names::{Grant, Kind, Repo, Role, Team, Who};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Model {
     }
 
     pub(super) fn need(&self, who: Who, rights: &[Right], repo: Repo) -> Result<(), Verdict> {
-        refuse_if(!rights.iter().all(|right| self.may(who, *right, repo)), "a right is missing")
+        refuse_if(!rights.iter().all(|right| self.may(who, *right, repo)), Rule::Right)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::rights::Right;
-use super::{Judgement, Model, Verdict, refuse_if, skip_if};
+use super::{Judgement, Model, Rule, Verdict, refuse_if, skip_if};
 use crate::names::{Build, Grant, Item, Kind, Pattern, Place, Repo, Role, Scope, Team, Who};
 use crate::step::{Keep, Setting};
 
@@ -16,6 +16,7 @@ pub(super) struct Settings {
     pub pattern_readers: BTreeSet<(Kind, Pattern, Who)>,
     /// The kinds whose repository `Shop` has the upstream.
     pub upstreams: BTreeSet<Kind>,
+    pub minimum_ages: BTreeSet<Kind>,
     /// The members of the groups.
     pub members: BTreeSet<Repo>,
     pub keep: BTreeMap<Scope, Keep>,
@@ -66,6 +67,7 @@ impl Settings {
         self.keep.remove(&Scope::Repo(repo));
         self.immutable.retain(|(other, _)| *other != repo);
         self.upstreams.retain(|kind| Repo(*kind, Place::Shop) != repo);
+        self.minimum_ages.retain(|kind| Repo(*kind, Place::Shop) != repo);
         self.relisted.retain(|(kind, _)| Repo(*kind, Place::Shop) != repo);
         self.members.retain(|member| member.beside(Place::Group) != repo);
         let ends =
@@ -77,8 +79,8 @@ impl Settings {
 impl Model {
     pub(super) fn judge_setting(&self, who: Who, setting: Setting) -> Judgement {
         let settings = &self.settings;
-        let need_role = |team, role| refuse_if(!self.has_role(who, team, role), "the role is too low");
-        let need_administrator = || refuse_if(who != Who::Admin, "that is for administrators");
+        let need_role = |team, role| refuse_if(!self.has_role(who, team, role), Rule::Role);
+        let need_administrator = || refuse_if(who != Who::Admin, Rule::Administrator);
         let need_authority = |scope, rights: &[Right]| match scope {
             Scope::Team(team) => need_role(team, Role::Owner),
             Scope::Pattern(_, Pattern::Wide) => need_administrator(),
@@ -115,15 +117,12 @@ impl Model {
             Setting::Upstream(kind, is_set) if settings.upstreams.contains(&kind) == is_set => Ok(false),
             // The upstream is on this machine, and only an administrator may allow its address.
             Setting::Upstream(_, true) => need_administrator().map(|()| true),
-            Setting::Upstream(kind, false) => {
-                self.need(who, &[Right::Configure], Repo(kind, Place::Shop)).map(|()| true)
+            Setting::Upstream(kind, false) => self.judge_cache_setting(who, kind, true),
+            Setting::MinimumAge(kind, is_set) => {
+                self.judge_cache_setting(who, kind, settings.minimum_ages.contains(&kind) != is_set)
             }
             Setting::Relist(kind, item, is_set) => {
-                skip_if(
-                    !settings.upstreams.contains(&kind)
-                        || settings.relisted.contains(&(kind, item)) == is_set,
-                )?;
-                self.need(who, &[Right::Configure], Repo(kind, Place::Shop)).map(|()| true)
+                self.judge_cache_setting(who, kind, settings.relisted.contains(&(kind, item)) != is_set)
             }
             Setting::Immutable(place, tag, is_set) => {
                 self.judge_immutable(who, Repo(Kind::Image, place), tag, is_set)
@@ -148,6 +147,11 @@ impl Model {
         }
     }
 
+    fn judge_cache_setting(&self, who: Who, kind: Kind, is_change: bool) -> Judgement {
+        skip_if(!self.settings.upstreams.contains(&kind) || !is_change)?;
+        self.need(who, &[Right::Configure], Repo(kind, Place::Shop)).map(|()| true)
+    }
+
     fn judge_keep(&self, allowed: Result<(), Verdict>, scope: Scope, rule: Option<Keep>) -> Judgement {
         let settings = &self.settings;
         skip_if(allowed.is_err() && rule.is_none() && !settings.keep.contains_key(&scope))?;
@@ -165,11 +169,11 @@ impl Model {
             && self.may_refuse_rule(group, rule)
         {
             skip_if(self.at(group).was_used || !self.at(group).packages.is_empty())?;
-            refuse_if(true, "the group stores nothing")?;
+            refuse_if(true, Rule::EmptyGroup)?;
         }
         if let Scope::Repo(repo @ Repo(_, Place::Snapshot)) = scope {
             skip_if(self.at(repo).snapshot_of.is_none() || rule.is_none())?;
-            refuse_if(true, "a snapshot keeps all that it has")?;
+            refuse_if(true, Rule::RuleForSnapshot)?;
         }
         Ok(true)
     }
@@ -232,6 +236,7 @@ impl Model {
                 switch(&mut settings.pattern_immutable, (pattern, tag), is_set)
             }
             Setting::Upstream(kind, is_set) => switch(&mut settings.upstreams, kind, is_set),
+            Setting::MinimumAge(kind, is_set) => switch(&mut settings.minimum_ages, kind, is_set),
             Setting::Relist(kind, item, is_set) => switch(&mut settings.relisted, (kind, item), is_set),
             Setting::Include(kind, place, is_set) => switch(&mut settings.members, Repo(kind, place), is_set),
             Setting::Immutable(place, tag, is_set) => {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::rights::Right;
-use super::{Model, Verdict, refuse_if, skip_if};
+use super::{Model, Rule, Verdict, refuse_if, skip_if};
 use crate::names::{Kind, Package, Place, Repo};
 use crate::step::{Change, Operation, Step, Way};
 
@@ -46,10 +46,10 @@ impl Model {
         if !repo.0.has_groups() || !self.is_bound_by_group(repo) || self.at(repo).claims(package) {
             return Ok(());
         }
-        refuse_if(!self.publishers(repo.0, package).is_empty(), "another member has published the name")?;
+        refuse_if(!self.publishers(repo.0, package).is_empty(), Rule::OtherMember)?;
         let is_gone = self.is_source_gone(repo.0, package);
         skip_if(is_gone.is_none())?;
-        refuse_if(is_gone == Some(true), "the name's source has left the group")
+        refuse_if(is_gone == Some(true), Rule::SourceGone)
     }
 
     /// The records that the registry must have once it has taken this step.
@@ -76,7 +76,8 @@ impl Model {
             }
             let mut records = self.records(kind, package);
             let publishers = self.publishers(kind, package);
-            let was_offered = package.items().any(|item| self.upstream.ever_offered.contains(&(kind, item)));
+            let was_offered =
+                package.items().any(|item| self.upstream.ever_offered.contains_key(&(kind, item)));
             if publishers.is_empty() && was_offered && !self.has_left(kind, Record::Upstream) {
                 records.insert(Record::Upstream);
             }

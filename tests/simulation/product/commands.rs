@@ -1,13 +1,12 @@
 //! The commands that steps stand for. They are run as they are printed.
 
-use gossamer_tests::oci;
 use serde_json::Value;
 
 use super::formats::{self, item_name, package_name};
 use super::{Answer, Product, looking};
 use crate::model::{Model, exceptions, quota};
 use crate::names::{Item, Kind, Place, Repo, Scope, Who};
-use crate::step::{Change, Deleting, Keep, Operation, Setting, Step};
+use crate::step::{Change, Deleting, Interruption, Keep, Operation, Setting, Step};
 
 /// A line that a person can follow.
 pub fn describe(step: Step) -> String {
@@ -39,6 +38,23 @@ pub fn describe(step: Step) -> String {
             format!("the upstream of {kind} withdraws {}", item_name(kind, item))
         }
         Step::Operate(operation) => format!("{operation:?}"),
+        Step::Change(who, repo, Change::Push(build)) => {
+            format!("{who}: push build {build} by its digest to {repo}")
+        }
+        Step::Overlap(overlap) => {
+            let held = overlap
+                .held()
+                .map(|held| format!("at point {}: {}", held.point, describe(held.action.step())));
+            format!(
+                "{}\n    meanwhile {}",
+                Vec::from_iter(held).join("\n    "),
+                describe(overlap.last.step())
+            )
+        }
+        Step::Interrupt(Interruption { held, is_plugin }) => {
+            let victim = if is_plugin { "plugin" } else { "core" };
+            format!("kill the {victim} at point {}, and repeat: {}", held.point, describe(held.action.step()))
+        }
         Step::Change(..) | Step::Set(..) => format!("{step:?}"),
     }
 }
@@ -57,7 +73,7 @@ pub(super) fn of(step: Step) -> Option<(Who, String)> {
         Step::Operate(Operation::Backup) => {
             Some((Who::Admin, "backup backups --config core.toml".to_owned()))
         }
-        Step::Operate(_) | Step::Look(..) => None,
+        Step::Operate(_) | Step::Look(..) | Step::Overlap(_) | Step::Interrupt(_) => None,
     }
 }
 
@@ -65,6 +81,7 @@ fn of_change(repo: Repo, change: Change) -> Option<String> {
     let name = |item| item_name(repo.0, item);
     Some(match change {
         Change::Publish(..)
+        | Change::Push(_)
         | Change::MoveLatest(_)
         | Change::Attach(..)
         | Change::Delete(_, Deleting::ThroughV2) => {
@@ -78,7 +95,7 @@ fn of_change(repo: Repo, change: Change) -> Option<String> {
             format!("package delete {repo} {} --forget", package_name(repo.0, package))
         }
         Change::DeleteImage { build, is_forever } => {
-            let digest = oci::digest(formats::image_manifest(build).as_bytes());
+            let digest = formats::image_digest(build);
             format!("repo delete {repo}@{digest} --yes{}", flag(is_forever, " --forever"))
         }
         Change::DeleteRepository => format!("repo delete {repo} --yes"),
@@ -135,6 +152,9 @@ fn of_setting(setting: Setting) -> String {
             )
         }
         Setting::Upstream(kind, false) => format!("repo set {kind}/shop --no-upstream"),
+        Setting::MinimumAge(kind, is_set) => {
+            format!("repo set {kind}/shop --minimum-age {}h", u64::from(is_set) * Setting::AGE_HOURS)
+        }
         Setting::Relist(kind, item, is_set) => {
             format!("repo set {kind}/shop --relist {}{}", item_name(kind, item), flag(!is_set, " --remove"))
         }
@@ -153,15 +173,17 @@ fn of_setting(setting: Setting) -> String {
             let (group, member) = (Repo(kind, Place::Group), Repo(kind, place));
             format!("repo set {group} --include {member}{}", flag(!is_set, " --remove"))
         }
-        Setting::Keep(scope, rule) => {
-            let rule = rule.map_or(" 0".to_owned(), arguments_of_rule);
-            match scope {
-                Scope::Team(team) => format!("repo keep team:{team}{rule} --yes"),
-                Scope::Pattern(kind, pattern) => format!("repo keep {}{rule} --yes", pattern.text(kind)),
-                Scope::Repo(repo) => format!("repo keep {repo}{rule} --yes"),
-            }
-        }
+        Setting::Keep(scope, rule) => of_keep(scope, rule),
         Setting::Block(scope, kind, item, is_set) => of_block(scope, kind, item, is_set),
+    }
+}
+
+fn of_keep(scope: Scope, rule: Option<Keep>) -> String {
+    let rule = rule.map_or(" 0".to_owned(), arguments_of_rule);
+    match scope {
+        Scope::Team(team) => format!("repo keep team:{team}{rule} --yes"),
+        Scope::Pattern(kind, pattern) => format!("repo keep {}{rule} --yes", pattern.text(kind)),
+        Scope::Repo(repo) => format!("repo keep {repo}{rule} --yes"),
     }
 }
 
@@ -204,7 +226,12 @@ fn previewed_fields(step: Step) -> Option<&'static [&'static str]> {
         Step::Change(_, _, Change::Promote { .. }) => Some(&["copied", "present", "attachments"]),
         Step::Operate(Operation::Collect { .. }) => Some(&["tags", "manifests", "links", "blobs", "bytes"]),
         Step::Operate(Operation::Apply) => Some(&["changes"]),
-        Step::Change(..) | Step::Set(..) | Step::Operate(_) | Step::Look(..) => None,
+        Step::Change(..)
+        | Step::Set(..)
+        | Step::Operate(_)
+        | Step::Look(..)
+        | Step::Overlap(_)
+        | Step::Interrupt(_) => None,
     }
 }
 

@@ -18,9 +18,10 @@ use sha2::{Digest as _, Sha256, Sha512};
 
 use crate::generate::PUBLIC_BUILDS;
 use crate::model::quota::BLOB_BYTES;
-use crate::names::{Blob, Build, Item, Kind, Package, Repo, Version};
+use crate::names::{Blob, Build, Item, Kind, Package, Repo, platforms};
 
 pub const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
+const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 pub const CONFIG: &[u8] = b"{}";
 
 pub struct Content {
@@ -65,11 +66,30 @@ pub fn descriptor(media_type: &str, bytes: &[u8]) -> Value {
     json!({ "mediaType": media_type, "digest": oci::digest(bytes), "size": bytes.len() })
 }
 
-pub fn image_manifest(build: Build) -> String {
-    let layer = content(Blob::of(Kind::Image, Item(Package::Lib, Version::V1), build));
+pub fn image_manifest(build: Build) -> Value {
+    let Some(layer) = Blob::unless_index(Kind::Image, Item::ANY, build) else {
+        let listed =
+            platforms(Kind::Image, build).iter().zip(["amd64", "arm64"]).map(|(image, architecture)| {
+                let mut listed = descriptor(MANIFEST, image_manifest(*image).to_string().as_bytes());
+                listed["platform"] = json!({ "os": "linux", "architecture": architecture });
+                listed
+            });
+        return json!({ "schemaVersion": 2, "mediaType": INDEX, "manifests": listed.collect::<Vec<_>>() });
+    };
     let config = descriptor("application/vnd.oci.image.config.v1+json", CONFIG);
-    let layers = [descriptor("application/vnd.oci.image.layer.v1.tar", &layer.bytes)];
-    json!({ "schemaVersion": 2, "mediaType": MANIFEST, "config": config, "layers": layers }).to_string()
+    let layers = [descriptor("application/vnd.oci.image.layer.v1.tar", &content(layer).bytes)];
+    json!({ "schemaVersion": 2, "mediaType": MANIFEST, "config": config, "layers": layers })
+}
+
+pub fn image_digest(build: Build) -> String {
+    static DIGESTS: LazyLock<Vec<String>> = LazyLock::new(|| {
+        Kind::Image.builds().map(|build| oci::digest(image_manifest(build).to_string().as_bytes())).collect()
+    });
+    DIGESTS[usize::from(build)].clone()
+}
+
+pub fn image_of(digest: &str) -> Option<Build> {
+    Kind::Image.builds().find(|build| image_digest(*build) == digest)
 }
 
 pub fn file_name(kind: Kind, Item(package, version): Item) -> String {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Read as _;
 
 use flate2::read::MultiGzDecoder;
+use gossamer_tests::oci;
 use serde_json::Value;
 
 use super::formats::{self, build_of, content, file_name};
@@ -11,7 +12,7 @@ use super::publishing::cosign_tag;
 use super::{Answer, Product};
 use crate::generate::PUBLIC_BUILDS;
 use crate::model::reading::{Found, List};
-use crate::names::{Blob, Form, Item, Kind, Package, Repo, Version, Who};
+use crate::names::{Blob, Form, Item, Kind, Package, Repo, Version, Who, platforms};
 use crate::step::Way;
 
 /// The first request of a look.
@@ -22,6 +23,7 @@ pub(super) fn path(repo: Repo, way: Way) -> String {
             format!("{}{}", formats::root(repo), formats::file_path(kind, item))
         }
         Way::File(item) | Way::Manifest(item) | Way::Attachments(item) => formats::manifest_path(repo, item),
+        Way::Image(build) => format!("/v2/{long}/manifests/{}", formats::image_digest(build)),
         Way::Index(_) if kind == Kind::Image => format!("/v2/{long}/tags/list"),
         Way::Index(_) if kind == Kind::Static => format!("/{long}/"),
         Way::Index(package) => format!("{}{}", formats::root(repo), formats::index_path(kind, package)),
@@ -66,12 +68,10 @@ impl Product {
     async fn understand(&self, who: Who, repo: Repo, way: Way, answer: &Answer) -> Result<Found, String> {
         let kind = repo.0;
         match way {
-            Way::File(item) | Way::Digest { item, .. } if kind != Kind::Image || way != Way::File(item) => {
-                recognise(kind, item, answer)
-            }
-            Way::File(item) | Way::Digest { item, .. } | Way::Manifest(item) => {
-                recognise(kind, item, &self.layer(who, repo, item, answer).await?)
-            }
+            Way::File(_) | Way::Manifest(_) if kind == Kind::Image => self.image(who, repo, answer).await,
+            Way::Image(_) => self.image(who, repo, answer).await,
+            Way::File(item) | Way::Digest { item, .. } => recognise(kind, item, answer),
+            Way::Manifest(item) => recognise(kind, item, &self.layer(who, repo, item, answer).await?),
             Way::Attachments(item) => self.attachments(who, repo, item, answer).await,
             Way::Index(package) => {
                 Ok(Found::List(index(kind, package, &self.index_text(who, repo, answer).await?)))
@@ -103,6 +103,25 @@ impl Product {
             self.get(Who::Admin, &format!("/v2/{}/repodata/manifests/repomdxml", repo.long())).await;
         let layers = manifest.json()["layers"].as_array().cloned().unwrap_or_default();
         layers.iter().filter_map(|layer| layer["size"].as_u64()).sum::<u64>() + manifest.body.len() as u64
+    }
+
+    /// An index must have all its platforms, though a guard may refuse one of them.
+    async fn image(&self, who: Who, repo: Repo, manifest: &Answer) -> Result<Found, String> {
+        let build = formats::image_of(&oci::digest(&manifest.body));
+        let build = build.ok_or_else(|| format!("nobody has pushed this image: {manifest}"))?;
+        if platforms(Kind::Image, build).is_empty() {
+            return recognise(repo.0, Item::ANY, &self.layer(who, repo, Item::ANY, manifest).await?);
+        }
+        for platform in platforms(Kind::Image, build) {
+            match Box::pin(self.look(who, repo, Way::Image(*platform))).await? {
+                (Found::Content(_), _) => {}
+                (Found::Refused, _) => return Ok(Found::Refused),
+                (_, answer) => {
+                    return Err(format!("the platform {platform} of the index {build} gets {answer}"));
+                }
+            }
+        }
+        Ok(Found::Content(build))
     }
 
     /// Whoever gets a manifest must get its content.

@@ -80,6 +80,11 @@ impl Product {
         self.subscribe("first", &self.subscriber);
     }
 
+    pub(super) fn core_ids(&mut self) -> Vec<u32> {
+        let second = self.stores.is_shared().then(|| self.mesh.further_core("second").process.id());
+        [self.mesh.core_id()].into_iter().chain(second).collect()
+    }
+
     fn stop_cores(&mut self, is_killed: bool) {
         if self.stores.is_shared() {
             self.mesh.further_core("second").process.kill();

@@ -4,27 +4,24 @@ use gossamer_test_stores::packages;
 use gossamer_tests::oci;
 use gossamer_tests::python::Distribution;
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::formats::{self, CONFIG, MANIFEST, content, descriptor};
 use super::{Answer, Product};
 use crate::model::Model;
 use crate::names::{Blob, Build, Form, Item, Kind, Repo, Who};
-use crate::step::{Change, Deleting};
+use crate::step::{Change, Deleting, Step};
 
 const REPORT: &str = "application/vnd.example.report.v1";
 
 impl Product {
     /// None for a change that a command makes.
-    pub(super) async fn change_as_client(
-        &self,
-        model: &Model,
-        who: Who,
-        repo: Repo,
-        change: Change,
-    ) -> Option<Answer> {
+    pub(super) async fn change_as_client(&self, model: &Model, step: Step) -> Option<Answer> {
+        let Step::Change(who, repo, change) = step else { return None };
         Some(if let Change::Publish(item, build) = change {
             self.publish(who, repo, item, build).await
+        } else if let Change::Push(build) = change {
+            self.push_image(who, repo, &formats::image_digest(build), build).await
         } else if let Change::Attach(item, form) = change {
             let blob = Blob::attached(repo.0, item, model.at(repo).published()[&item], form);
             self.attach(who, repo, item, blob).await
@@ -44,9 +41,7 @@ impl Product {
         let path = format!("{}{}", formats::root(repo), formats::file_path(repo.0, item));
         let put = |path: &str| self.request(who, Method::PUT, path);
         match repo.0 {
-            Kind::Image => {
-                self.push(who, &repo.long(), &bytes, (&version, formats::image_manifest(build))).await
-            }
+            Kind::Image => self.push_image(who, repo, &version, build).await,
             Kind::Npm => {
                 let mut body = packages::npm_publish(&package, &version, &bytes);
                 body["dist-tags"] = json!({ "latest": version });
@@ -87,13 +82,21 @@ impl Product {
         });
         let reference = if blob.attachment == Some(Form::Referrer) {
             let size: u64 = subject.header("content-length").parse().unwrap();
-            manifest["subject"] = json!({ "mediaType": MANIFEST, "digest": digest, "size": size });
+            manifest["subject"] =
+                json!({ "mediaType": subject.header("content-type"), "digest": digest, "size": size });
             oci::digest(manifest.to_string().as_bytes())
         } else {
             cosign_tag(digest)
         };
-        self.push(who, &formats::part(repo, item, false), &report.bytes, (&reference, manifest.to_string()))
-            .await
+        let blobs = [&report.bytes[..], CONFIG];
+        self.push(who, &formats::part(repo, item, false), &blobs, (&reference, manifest)).await
+    }
+
+    /// An index finds its platforms in the repository, or is refused.
+    async fn push_image(&self, who: Who, repo: Repo, reference: &str, build: Build) -> Answer {
+        let layer = Blob::unless_index(Kind::Image, Item::ANY, build).map(content);
+        let blobs: Vec<_> = layer.iter().flat_map(|layer| [&layer.bytes[..], CONFIG]).collect();
+        self.push(who, &repo.long(), &blobs, (reference, formats::image_manifest(build))).await
     }
 
     /// Uploads the blobs that the repository lacks, and then the manifest under a tag or its digest.
@@ -101,10 +104,10 @@ impl Product {
         &self,
         who: Who,
         repository: &str,
-        layer: &[u8],
-        (reference, manifest): (&str, String),
+        blobs: &[&[u8]],
+        (reference, manifest): (&str, Value),
     ) -> Answer {
-        for blob in [layer, CONFIG] {
+        for blob in blobs {
             let digest = oci::digest(blob);
             let asking = self.request(who, Method::HEAD, &format!("/v2/{repository}/blobs/{digest}"));
             if Answer::to(asking).await.is_success() {
@@ -117,7 +120,12 @@ impl Product {
             }
         }
         let request = self.request(who, Method::PUT, &format!("/v2/{repository}/manifests/{reference}"));
-        Answer::to(request.header("content-type", MANIFEST).body(manifest)).await
+        Answer::to(
+            request
+                .header("content-type", manifest["mediaType"].as_str().unwrap())
+                .body(manifest.to_string()),
+        )
+        .await
     }
 }
 

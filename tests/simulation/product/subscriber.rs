@@ -6,7 +6,7 @@ use gossamer_tests::receiver::{Received, Receiver};
 use serde_json::Value;
 
 use super::Product;
-use super::formats::{build_of, file_name};
+use super::formats::{build_of, file_name, image_of};
 use crate::model::Model;
 use crate::names::{Build, Item, Kind, Repo};
 use crate::play::patiently;
@@ -75,6 +75,10 @@ fn understand(model: &Model, put: &Value) -> Option<((Repo, Item), Build)> {
     let repo = model.repos().into_iter().find(|repo| put["repository_name"] == repo.to_string())?;
     let name = put[if repo.0 == Kind::Image { "tag" } else { "file" }].as_str()?;
     let item = repo.0.items().into_iter().find(|item| name.ends_with(&file_name(repo.0, *item)))?;
-    let build = build_of(repo.0, item, |content| put["manifest"]["layers"][0]["digest"] == content.digest);
+    let build = if repo.0 == Kind::Image {
+        image_of(put["digest"].as_str()?)
+    } else {
+        build_of(repo.0, item, |content| put["manifest"]["layers"][0]["digest"] == content.digest)
+    };
     Some(((repo, item), build.unwrap_or(Build::MAX)))
 }

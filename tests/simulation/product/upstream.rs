@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use gossamer_test_stores::Reply;
 use gossamer_tests::{oci, wait};
 use serde_json::{Map, json};
+use time::format_description::well_known::{Rfc2822, Rfc3339};
+use time::{Duration, OffsetDateTime};
 
 use super::Product;
 use super::formats::{self, content, file_name, file_path};
@@ -18,14 +20,16 @@ impl Product {
         for kind in model.kinds.iter().copied() {
             let offers = model.offers(kind);
             for (item, build) in &offers {
-                files.extend(
-                    files_of(kind, *item, *build).map(|(path, reply)| (format!("{kind}/{path}"), reply)),
-                );
+                let modified =
+                    self.published(model, kind, *item).format(&Rfc2822).unwrap().replace("+0000", "GMT");
+                for (path, reply) in files_of(kind, *item, *build) {
+                    files.insert(format!("{kind}/{path}"), reply.header("last-modified", &modified));
+                }
             }
             for versions in offers.chunk_by(|(one, _), (other, _)| one.0 == other.0) {
                 let package = versions[0].0.0;
                 let path = format!("{kind}/{}", formats::index_path(kind, package));
-                files.extend(self.index(kind, package, versions).map(|index| (path, index)));
+                files.extend(self.index(model, kind, package, versions).map(|index| (path, index)));
             }
         }
         self.upstream.put_all(files);
@@ -56,7 +60,20 @@ impl Product {
         }
     }
 
-    fn index(&self, kind: Kind, package: Package, versions: &[(Item, Build)]) -> Option<Reply> {
+    fn published(&self, model: &Model, kind: Kind, item: Item) -> OffsetDateTime {
+        self.started + Duration::hours(model.hour_of_offer(kind, item))
+    }
+
+    fn index(
+        &self,
+        model: &Model,
+        kind: Kind,
+        package: Package,
+        versions: &[(Item, Build)],
+    ) -> Option<Reply> {
+        let time = |item| self.published(model, kind, item).format(&Rfc3339).unwrap();
+        let times: Map<_, _> =
+            versions.iter().map(|(item, _)| (item.1.to_string(), time(*item).into())).collect();
         let versions = versions.iter().map(|(item, build)| (*item, content(Blob::of(kind, *item, *build))));
         match kind {
             Kind::Npm => {
@@ -68,8 +85,7 @@ impl Product {
                         json!({ "name": package.to_string(), "version": item.1.to_string(), "dist": dist }),
                     )
                 });
-                let packument =
-                    json!({ "name": package.to_string(), "versions": versions.collect::<Map<_, _>>() });
+                let packument = json!({ "name": package.to_string(), "versions": versions.collect::<Map<_, _>>(), "time": times });
                 Some(Reply::ok(packument.to_string()).header("content-type", "application/json"))
             }
             Kind::Maven => {
@@ -83,7 +99,8 @@ impl Product {
             Kind::Pypi => {
                 let links = versions.map(|(item, content)| {
                     let file = file_name(kind, item);
-                    format!("<a href=\"{file}#{}\">{file}</a>", content.digest.replace(':', "="))
+                    let hash = content.digest.replace(':', "=");
+                    format!("<a href=\"{file}#{hash}\" data-upload-time=\"{}\">{file}</a>", time(item))
                 });
                 let page = format!("<!DOCTYPE html><html><body>{}</body></html>", links.collect::<String>());
                 Some(Reply::ok(page).header("content-type", "text/html"))

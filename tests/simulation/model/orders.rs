@@ -1,0 +1,121 @@
+//! Actions at once must have the result of some order of them, and an interrupted one that of its repetition.
+
+use super::reading::Found;
+use super::{Judgement, Model, Verdict, exceptions, skip_if};
+use crate::step::{Action, Interruption, Overlap, Step};
+
+/// How the product has answered an action.
+#[derive(Clone, Debug)]
+pub enum Outcome {
+    Accepted,
+    Refused,
+    Found(Found),
+}
+
+/// One of several actions at once.
+#[derive(Clone, Debug)]
+pub struct Played {
+    pub action: Action,
+    pub outcome: Outcome,
+    /// How many of the others had ended when it began. They are listed in the order in which they have ended.
+    pub after: usize,
+}
+
+impl Model {
+    /// It is played only if the model can tell the result of each order.
+    pub(super) fn judge_overlap(&self, overlap: Overlap) -> Judgement {
+        let actions = overlap.actions();
+        skip_if(!self.at_once().can_follow(&actions))?;
+        for (position, one) in actions.iter().enumerate() {
+            skip_if(actions[..position].iter().any(|other| exceptions::may_mix(self, [*one, *other])))?;
+        }
+        Ok(true)
+    }
+
+    pub(super) fn judge_interruption(&self, Interruption { held, .. }: Interruption) -> Judgement {
+        let step = held.action.step();
+        skip_if(self.judge(step) != Verdict::Accept || !self.at_once().can_follow(&[held.action]))?;
+        skip_if(exceptions::may_stay_interrupted(self, held.action))?;
+        let mut once = self.at_once();
+        once.apply(step);
+        // The repetition may take effect too.
+        skip_if(once.judge(step) == Verdict::Skip && exceptions::acts_again(held.action))?;
+        Ok(true)
+    }
+
+    /// The model after each order, or why the answers rule that order out.
+    pub fn after_orders(&self, played: &[Played]) -> Vec<Result<Self, String>> {
+        let mut results = Vec::new();
+        self.at_once().follow(played, &mut Vec::new(), &mut results);
+        for model in results.iter_mut().flatten() {
+            // A blob may have arrived after a deletion that comes later in the order.
+            for Played { action, .. } in played.iter().filter(|it| matches!(it.outcome, Outcome::Refused)) {
+                model.lose(*action, self);
+            }
+        }
+        results
+    }
+
+    /// The first attempt has done nothing, or all, or a part that the repetition has completed.
+    pub fn after_repetition(&self, action: Action, outcome: &Outcome) -> Vec<Result<Self, String>> {
+        let (mut never, mut once) = (self.at_once(), self.at_once());
+        never.lose(action, self);
+        once.apply(action.step());
+        let repeated =
+            if once.judge(action.step()) == Verdict::Skip { Ok(once) } else { once.after(action, outcome) };
+        vec![never.after(action, outcome), repeated]
+    }
+
+    /// Between actions at once, nobody can ask the product for the usage.
+    fn at_once(&self) -> Self {
+        Self { usage: None, ..self.clone() }
+    }
+
+    fn can_follow(&self, actions: &[Action]) -> bool {
+        (0..actions.len()).all(|position| {
+            let mut others = actions.to_vec();
+            let action = others.remove(position);
+            let outcomes: &[_] = match self.judge(action.step()) {
+                Verdict::Accept => &[Outcome::Accepted],
+                Verdict::Refuse(_) => &[Outcome::Refused],
+                Verdict::Either => &[Outcome::Accepted, Outcome::Refused],
+                Verdict::Skip => return false,
+            };
+            outcomes.iter().all(|outcome| self.after(action, outcome).is_ok_and(|it| it.can_follow(&others)))
+        })
+    }
+
+    fn follow(&self, played: &[Played], done: &mut Vec<usize>, results: &mut Vec<Result<Self, String>>) {
+        if done.len() == played.len() {
+            return results.push(Ok(self.clone()));
+        }
+        for (position, Played { action, outcome, after }) in played.iter().enumerate() {
+            if done.contains(&position) || !(0..*after).all(|earlier| done.contains(&earlier)) {
+                continue;
+            }
+            done.push(position);
+            match self.after(*action, outcome) {
+                Ok(next) => next.follow(played, done, results),
+                Err(reason) => results.push(Err(format!("in the order {done:?}, the last {reason}"))),
+            }
+            done.pop();
+        }
+    }
+
+    fn after(&self, action: Action, outcome: &Outcome) -> Result<Self, String> {
+        let step = action.step();
+        let mut next = self.clone();
+        match (self.judge(step), outcome, step) {
+            (Verdict::Skip, ..) => return Err("has an unknown result".to_owned()),
+            (Verdict::Refuse(reason), Outcome::Accepted, _) => return Err(format!("is refused: {reason}")),
+            (Verdict::Accept, Outcome::Refused, _) => return Err("is accepted".to_owned()),
+            (_, Outcome::Refused, _) => next.refuse(step),
+            (_, Outcome::Found(found), Step::Look(who, repo, way)) => {
+                self.check_look(who, repo, way, found)?;
+                next.apply(step);
+            }
+            (_, Outcome::Accepted | Outcome::Found(_), _) => next.apply(step),
+        }
+        Ok(next)
+    }
+}

@@ -1,0 +1,80 @@
+//! Images for several platforms: an index lists images, each of which can have tags of its own.
+
+use std::collections::BTreeSet;
+
+use super::repository::{Artifact, Repository};
+use super::{Model, Time};
+use crate::names::{Build, Kind, Repo, platforms};
+
+impl Repository {
+    pub(super) fn platforms_of(&self, build: Build) -> impl Iterator<Item = &Artifact> {
+        platforms(self.kind, build).iter().filter_map(|platform| self.image(*platform))
+    }
+
+    pub(super) fn has_platforms_of(&self, build: Build) -> bool {
+        self.platforms_of(build).count() == platforms(self.kind, build).len()
+    }
+
+    pub(super) fn is_listed(&self, platform: Build) -> bool {
+        self.live.iter().any(|index| platforms(self.kind, index.build).contains(&platform))
+    }
+
+    /// The platforms of a deleted index go with it, unless they have a tag or are in another index.
+    pub(super) fn delete_platforms(&mut self, index: Build, now: Time) {
+        let unneeded = self.platforms_of(index).filter(|it| it.names.is_empty() && !self.is_listed(it.build));
+        let unneeded: Vec<_> = unneeded.map(|platform| platform.build).collect();
+        self.delete(now, |image| unneeded.contains(&image.build));
+    }
+
+    /// The last deletion of each platform that the index would lack.
+    pub(super) fn deletions_of_platforms(&self, index: Build) -> Vec<Option<usize>> {
+        let missing = platforms(self.kind, index).iter().filter(|platform| self.image(**platform).is_none());
+        let last = |build: &Build| {
+            self.deleted.iter().rposition(|it| it.artifact.build == *build && !it.is_only_tag)
+        };
+        missing.map(last).collect()
+    }
+
+    /// A platform's own tag comes back only if it has gone with the index.
+    pub(super) fn undo_platforms(&mut self, index: Build, deleted: Time, now: Time) {
+        while let Some(Some(position)) = self.deletions_of_platforms(index).pop() {
+            let deletion = &mut self.deleted[position];
+            let mut platform = Artifact { is_restored: true, pushed: now, ..deletion.artifact.clone() };
+            let is_with_index = deletion.time == deleted;
+            platform.names.retain(|tag, _| is_with_index && self.own(*tag).is_none());
+            let deletion = &mut self.deleted[position];
+            deletion.artifact.names.retain(|tag, _| !platform.has(*tag));
+            deletion.artifact.attachments.clear();
+            deletion.is_only_tag = true;
+            self.put(platform, now);
+        }
+    }
+}
+
+impl Model {
+    /// A copy of an index brings its platforms with their attachments, and without their tags.
+    pub(super) fn copy_platforms(&mut self, [source, target]: [Repo; 2], index: Build) {
+        let now = self.now;
+        for platform in self.at(source).platforms_of(index).cloned().collect::<Vec<_>>() {
+            let repository = self.at_mut(target);
+            let is_signed = |it: &Artifact| it.attachments.contains(&crate::names::Form::Tag);
+            let present = repository.image(platform.build);
+            let mut copy = Artifact {
+                attachments: platform.attachments.clone(),
+                ..Artifact::untagged(platform.build, now)
+            };
+            if let Some(present) = present {
+                copy.pushed = present.pushed;
+                copy.attached =
+                    if is_signed(&platform) && !is_signed(present) { now } else { present.attached };
+            }
+            repository.put(copy, now);
+        }
+    }
+}
+
+/// These images and their platforms.
+pub(super) fn with_platforms(images: impl IntoIterator<Item = Build>) -> BTreeSet<Build> {
+    let of_image = |image| platforms(Kind::Image, image).iter().copied().chain([image]);
+    images.into_iter().flat_map(of_image).collect()
+}
