@@ -20,6 +20,7 @@ mod rights;
 mod rule;
 mod settings;
 mod sources;
+mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,6 +113,7 @@ impl Model {
             Step::Interrupt(interruption) => self.judge_interruption(interruption),
         };
         match judgement {
+            Ok(_) if self.depends_on_use(step) => Verdict::Skip,
             Ok(true) => Verdict::Accept,
             Ok(false) => Verdict::Either,
             Err(verdict) => verdict,

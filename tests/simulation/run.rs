@@ -31,7 +31,11 @@ impl Record {
     async fn play(&mut self, game: &mut Game, steps: &[Step]) -> Result<(), Fault> {
         for step in steps.iter().copied() {
             self.steps.push((step, true));
-            let has_changed = game.play(step).await?;
+            let before = game.model().clone();
+            let has_changed = game.play(step).await.map_err(|fault| Fault {
+                detail: format!("{}\n  before it:{}", fault.detail, before.summary(step)),
+                ..fault
+            })?;
             self.holds = game.holds;
             *self.steps.last_mut().unwrap() = (step, has_changed);
         }

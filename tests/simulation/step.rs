@@ -182,6 +182,19 @@ impl Keep {
     pub const HOURS: u64 = 48;
 }
 
+impl Change {
+    pub fn deletes(self) -> bool {
+        matches!(
+            self,
+            Self::Delete(..)
+                | Self::Forget(_)
+                | Self::DeleteImage { .. }
+                | Self::DeleteRepository
+                | Self::DeleteSnapshot
+        )
+    }
+}
+
 impl Action {
     pub fn of(step: Step) -> Option<Self> {
         match step {

@@ -25,6 +25,7 @@ use tracing::debug;
 
 use crate::Delegation;
 
+pub(crate) mod attempt;
 pub(crate) mod bulk;
 pub(crate) mod clean_up;
 mod contents;
@@ -38,7 +39,6 @@ mod reader;
 mod recording;
 pub(crate) mod records;
 mod relay;
-pub(crate) mod rivals;
 mod transport;
 
 pub use contents::TagEntry;
@@ -318,6 +318,19 @@ impl RegistryClient {
         Self { condition: Some(IF_UNUSED_HEADER), ..self.clone() }
     }
 
+    /// Deletes a manifest that has lost its tag, unless an upload or an undo has given it one again.
+    #[doc(hidden)]
+    pub async fn delete_untagged(
+        &self,
+        repository: &RepositoryName,
+        manifest: &Digest,
+    ) -> Result<(), ClientError> {
+        let path = format!("/v2/{repository}/manifests/{manifest}?if_tags={}", Digest::sha256(b""));
+        let ask = || with_fence(Request::delete(&path)).body(Body::empty());
+        let answer = self.ask(&ask).await?;
+        if answer.status() == StatusCode::CONFLICT { Ok(()) } else { found(answer).await.map(drop) }
+    }
+
     /// Streams `content` into the registry as one artifact and tags it. `Ok` means that it is durable.
     pub async fn push_artifact(&self, artifact: &Artifact, content: Body) -> Result<Pushed, ClientError> {
         push::push(self, artifact, content).await
@@ -564,12 +577,12 @@ impl RegistryClient {
             request.headers_mut().insert(condition, HeaderValue::from_static("1"));
         }
         if !request.method().is_safe() {
-            rivals::attach(request.headers_mut());
+            attempt::attach(request.headers_mut());
         }
         gossamer_node::traces::propagate(request.headers_mut());
         let answer = self.transport.send(core, request).await?;
         delegation.observe(answer.headers());
-        rivals::observe(answer.headers());
+        attempt::observe(answer.headers());
         Ok(answer)
     }
 

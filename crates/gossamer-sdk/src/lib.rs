@@ -46,11 +46,11 @@ pub mod escape {
 pub use body_reader::BodyReader;
 pub use checksum::{Checksum, InvalidChecksum, Verifier};
 #[doc(hidden)]
+pub use client::attempt::Attempt;
+#[doc(hidden)]
 pub use client::clean_up::without_quota;
 #[doc(hidden)]
 pub use client::records::{CoreStep, records_epoch};
-#[doc(hidden)]
-pub use client::rivals::NameCheck;
 pub use client::{
     Artifact, ClientError, Deleted, Image, Precondition, Pushed, RegistryClient, TagEntry, Tagged,
     TransportError,

@@ -32,7 +32,7 @@ pub use self::newest::{Item, Newest};
 #[doc(hidden)]
 pub use self::retention::keep_rule;
 use self::schedule::Schedule;
-use crate::NameCheck;
+use crate::Attempt;
 use crate::beskar::{Answer, ApiError, Parameters, required};
 use crate::layout::{AnyRepository, Layout, Repository};
 use crate::{Context, CoreStep, Effect, Event, Manifest, RepositoryName, Tag, TagEntry};
@@ -449,7 +449,7 @@ async fn promote(State(this): Shared, Parameters(fields, _): Parameters<Fields>)
         return Err(ApiError::InvalidArgument("fetched applies only to a snapshot".to_owned()));
     }
     let (source, target) = this.source_and_target(&fields)?;
-    let promoting = NameCheck::run(|| async {
+    let promoting = Attempt::run(|| async {
         let selection = this.select(&source, &target, &fields).await?;
         let promoted = this.promote(&source, &target, &fields, selection.as_deref()).await?;
         Ok::<_, ApiError>((selection, promoted))
@@ -470,7 +470,9 @@ async fn snapshot(
     let (source, target) = this.source_and_target(fields.without_options()?)?;
     let mut brought = Brought::default();
     let copies_fetched = this.format.has_upstream(&source).await? && fields.fetched.unwrap_or(true);
-    let copier = AnyLifecycle::new(&this.context, Arc::clone(&this.format), copies_fetched);
+    // Only its first mark creates the snapshot, so that one which is deleted meanwhile stays deleted.
+    let context = Context { registry: this.context.registry.if_exists(), ..this.context.clone() };
+    let copier = AnyLifecycle::new(&context, Arc::clone(&this.format), copies_fetched);
     let copied = copier.snapshot(&source, &target, &mut brought).await?;
     let mut answer = vec![("copied", json!(copied))];
     let warning = if copies_fetched { this.format.warning_of_frozen(&target).await? } else { None };

@@ -6,7 +6,7 @@ use super::repository::Artifact;
 use super::rights::Right;
 use super::{Judgement, Model, Rule, Verdict, exceptions, refuse_if, skip_if};
 use crate::names::{Blob, Build, Form, Item, Kind, Place, Repo, Who};
-use crate::step::{Action, Change, Step};
+use crate::step::{Action, Change, Step, Way};
 
 impl Model {
     pub(super) fn judge_change(&self, who: Who, repo: Repo, change: Change) -> Judgement {
@@ -74,6 +74,7 @@ impl Model {
                 self.at_mut(repo).latest.insert(package, version);
             }
             Change::Attach(item, form) => {
+                self.note_use(repo, Way::Manifest(item));
                 let subject = self.at_mut(repo).own_mut(item);
                 subject.attachments.insert(form);
                 if form == Form::Tag {

@@ -46,8 +46,17 @@ impl Model {
         let Some((_, rule)) = self.rule_of(repo) else { return };
         let now = self.now;
         if repo.0 == Kind::Image {
-            let images = self.surplus_images(repo, rule, has_grace);
-            self.at_mut(repo).delete(now, |image| images.contains(&image.build));
+            let surplus = self.surplus_images(repo, rule, has_grace);
+            let repository = self.at_mut(repo);
+            let kept =
+                repository.live.iter().map(|image| image.build).filter(|build| !surplus.contains(build));
+            let needed = with_platforms(kept);
+            repository.delete(now, |image| !needed.contains(&image.build));
+            // A platform that only an index without a tag needs loses its own tags.
+            let expired = repository.live.iter().filter(|image| surplus.contains(&image.build));
+            for tag in expired.flat_map(|image| image.names.keys().copied()).collect::<Vec<_>>() {
+                repository.delete_tag(tag, now);
+            }
         } else {
             let files = self.surplus_files(repo, self.at(repo), rule);
             self.at_mut(repo).delete_versions(now, |file| files.contains(&(file.item(), file.is_fetched)));
@@ -121,17 +130,21 @@ impl Model {
         // A tagged platform is not counted. It stays with its index, and if the rule would keep it as a version.
         let is_platform = |image: &&Artifact| of_tagged.contains(&image.build);
         let mut surplus = self.beyond(rule, tagged.iter().copied().filter(|image| !is_platform(image)));
-        surplus.extend(self.beyond(rule, tagged.into_iter()).into_iter().filter(is_platform));
+        let is_gone =
+            |index: &Artifact| index.names.is_empty() || surplus.iter().any(|it| it.build == index.build);
+        let indexes = repository.live.iter().filter(|index| !is_gone(index));
+        let needed: BTreeSet<_> = indexes.flat_map(|index| platforms(repo.0, index.build)).collect();
+        let expired = self.beyond(rule, tagged.into_iter()).into_iter().filter(is_platform);
+        surplus.extend(expired.filter(|platform| !needed.contains(&platform.build)));
         surplus.extend(untagged.into_iter().filter(|image| {
-            let is_abandoned = self.hours_since(image.pushed.max(image.lost_tag)) >= Keep::HOURS;
+            let is_abandoned = self
+                .hours_since(image.pushed.max(image.lost_tag).max(repository.last_use(image.build)))
+                >= Keep::HOURS;
             repository.is_listed(image.build) || (rule.has_untagged_for && is_abandoned && !image.is_restored)
         }));
         let is_spared =
             |image: &Artifact| has_grace && self.hours_since(image.pushed.max(image.attached)) == 0;
-        let surplus: BTreeSet<_> =
-            surplus.into_iter().filter(|it| !is_spared(it)).map(|it| it.build).collect();
-        let kept = repository.live.iter().map(|image| image.build).filter(|build| !surplus.contains(build));
-        &surplus - &with_platforms(kept)
+        surplus.into_iter().filter(|it| !is_spared(it)).map(|it| it.build).collect()
     }
 
     /// Those that no part of the rule keeps. The ones to keep come first.

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use super::orders::Outcome;
 use super::repository::{Artifact, Repository};
 use super::{Model, Verdict, quota};
+use crate::generate::touched;
 use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
 use crate::step::{Action, Change, Deleting, Operation, Setting, Step, Way};
 
@@ -36,30 +38,41 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
     }
 }
 
-/// `reference/storage.md`, "Requests at the same time": whether two actions at once may have a result that no order has.
-pub(super) fn may_mix(model: &Model, [one, other]: [Action; 2]) -> bool {
-    let has_several_steps = |action| match action {
-        Action::Change(_, repo, change) => match change {
-            Change::Restore { .. } => true,
-            // Its client asks for the subject first, and a version of Maven is two uploads.
-            Change::Attach(..) => true,
-            Change::Publish(..) => repo.0 == Kind::Maven,
-            Change::Push(_)
-            | Change::MoveLatest(_)
-            | Change::Delete(..)
-            | Change::Forget(_)
-            | Change::DeleteImage { .. }
-            | Change::DeleteRepository
-            | Change::Purge(_)
-            | Change::Undo(_)
-            | Change::Promote { .. }
-            | Change::Snapshot { .. }
-            | Change::DeleteSnapshot => false,
-        },
-        Action::Set(..) | Action::Fetch(..) => false,
+/// `reference/storage.md`, "Requests at the same time": these are several changes, between which others can come.
+pub(super) fn has_several_commits(action: Action) -> bool {
+    let Action::Change(_, repo, change) = action else { return false };
+    // The client of an attachment asks for its subject first, and a version of Maven is two uploads.
+    matches!(change, Change::Restore { .. } | Change::Attach(..))
+        || (repo.0 == Kind::Maven && matches!(change, Change::Publish(..)))
+}
+
+/// The same section: an upload fails if its repository is deleted under it. So does an undo whose name changes, and
+/// an undo or a deletion that another has done succeeds.
+pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -> bool {
+    let (Action::Change(_, repo, change), Action::Change(_, its, other_change)) = (action, other) else {
+        return false;
     };
-    let _ = model;
-    has_several_steps(one) || has_several_steps(other)
+    match (change, outcome, other_change) {
+        (Change::Publish(..) | Change::Push(_), Outcome::Refused, Change::DeleteRepository) => its == repo,
+        (Change::Undo(item), Outcome::Refused, _) => touched(other.step()) == (Some(repo), Some(item)),
+        (Change::Undo(_), Outcome::Accepted, Change::Undo(_)) => its == repo,
+        (_, Outcome::Accepted, _) => its == repo && change.deletes() && other_change.deletes(),
+        _ => false,
+    }
+}
+
+/// The same section: a snapshot or an RPM that is deleted before its command has ended is reported as a failure.
+pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
+    let (Action::Change(_, repo, change), Action::Change(_, its, other)) = (action, other) else {
+        return false;
+    };
+    let is_undone = match (change, other) {
+        (Change::Snapshot { .. }, Change::DeleteSnapshot) => true,
+        (Change::Publish(item, _), Change::Delete(deleted, _)) => repo.0 == Kind::Yum && item == deleted,
+        (Change::Publish(..), Change::DeleteRepository) => repo.0 == Kind::Yum,
+        _ => false,
+    };
+    is_undone && its == repo
 }
 
 /// The same section: whether the repetition of an interrupted action may leave a part of it undone.
@@ -157,6 +170,20 @@ pub(super) fn is_judged_once_stored(kind: Kind) -> bool {
 }
 
 impl Model {
+    /// `reference/formats.md`, "uses": a core may not know yet that an image without a tag was pulled.
+    pub(super) fn depends_on_use(&self, step: Step) -> bool {
+        let cleans_up =
+            matches!(step, Step::Set(_, Setting::Keep(..)) | Step::Operate(Operation::Collect { .. }));
+        if !cleans_up || !self.kinds.contains(&Kind::Image) {
+            return false;
+        }
+        let (mut known, mut unknown) = (self.clone(), self.clone());
+        unknown.repositories.values_mut().for_each(|repository| repository.used.clear());
+        known.apply(step);
+        unknown.apply(step);
+        self.repos().into_iter().any(|repo| known.at(repo).live.len() != unknown.at(repo).live.len())
+    }
+
     /// `operating/deleting.md`: no clean-up deletes what was brought back, but a rule may refuse to take it once more.
     pub(super) fn is_spared_by_undo(&self, repo: Repo, item: Item) -> bool {
         let is_restored = self.at(repo).own(item).is_some_and(|file| file.is_restored);

@@ -1,8 +1,10 @@
 //! Actions at once must have the result of some order of them, and an interrupted one that of its repetition.
 
+use std::collections::BTreeSet;
+
 use super::reading::Found;
 use super::{Judgement, Model, Verdict, exceptions, skip_if};
-use crate::step::{Action, Interruption, Overlap, Step};
+use crate::step::{Action, Interruption, Overlap, Setting, Step};
 
 /// How the product has answered an action.
 #[derive(Clone, Debug)]
@@ -26,9 +28,13 @@ impl Model {
     pub(super) fn judge_overlap(&self, overlap: Overlap) -> Judgement {
         let actions = overlap.actions();
         skip_if(!self.at_once().can_follow(&actions))?;
-        for (position, one) in actions.iter().enumerate() {
-            skip_if(actions[..position].iter().any(|other| exceptions::may_mix(self, [*one, *other])))?;
-        }
+        // No look shows which of two clean-ups was set last, and formats apply it later.
+        let scope = |action: &Action| {
+            if let Action::Set(_, Setting::Keep(scope, _)) = action { Some(*scope) } else { None }
+        };
+        let scopes: Vec<_> = actions.iter().filter_map(scope).collect();
+        skip_if(scopes.iter().collect::<BTreeSet<_>>().len() < scopes.len())?;
+        skip_if(actions.into_iter().any(exceptions::has_several_commits))?;
         Ok(true)
     }
 
@@ -94,9 +100,24 @@ impl Model {
                 continue;
             }
             done.push(position);
-            match self.after(*action, outcome) {
-                Ok(next) => next.follow(played, done, results),
-                Err(reason) => results.push(Err(format!("in the order {done:?}, the last {reason}"))),
+            let mut readings = vec![self.after(*action, outcome)];
+            let others =
+                || played.iter().enumerate().filter(|(other, _)| *other != position).map(|(_, it)| it.action);
+            // What the model accepts must take effect.
+            let must_act = matches!(outcome, Outcome::Accepted) && readings[0].is_ok();
+            if !must_act && others().any(|other| exceptions::may_do_nothing(*action, outcome, other)) {
+                readings.push(Ok(self.clone()));
+            }
+            if matches!(outcome, Outcome::Refused)
+                && others().any(|other| exceptions::may_be_undone(*action, other))
+            {
+                readings.push(self.after(*action, &Outcome::Accepted));
+            }
+            for reading in readings {
+                match reading {
+                    Ok(next) => next.follow(played, done, results),
+                    Err(reason) => results.push(Err(format!("in the order {done:?}, the last {reason}"))),
+                }
             }
             done.pop();
         }

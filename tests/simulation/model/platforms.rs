@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::repository::{Artifact, Repository};
 use super::{Model, Time};
-use crate::names::{Build, Kind, Repo, platforms};
+use crate::names::{Build, Form, Kind, Place, Repo, platforms};
+use crate::step::Way;
 
 impl Repository {
     pub(super) fn platforms_of(&self, build: Build) -> impl Iterator<Item = &Artifact> {
@@ -17,6 +18,16 @@ impl Repository {
 
     pub(super) fn is_listed(&self, platform: Build) -> bool {
         self.live.iter().any(|index| platforms(self.kind, index.build).contains(&platform))
+    }
+
+    /// The pull of a platform is a use of its index.
+    pub(super) fn last_use(&self, image: Build) -> Time {
+        with_platforms([image])
+            .iter()
+            .filter_map(|part| self.used.get(part))
+            .max()
+            .copied()
+            .unwrap_or_default()
     }
 
     /// The platforms of a deleted index go with it, unless they have a tag or are in another index.
@@ -52,12 +63,29 @@ impl Repository {
 }
 
 impl Model {
+    /// A look pulls an image with its platforms. Through the group, that is in one of the members.
+    pub fn note_use(&mut self, asked: Repo, way: Way) {
+        let now = self.now;
+        let is_meant = |repo: &Repo| *repo == asked || (asked.1 == Place::Group && repo.0 == asked.0);
+        for repo in self.repos().into_iter().filter(|repo| repo.0 == Kind::Image && is_meant(repo)) {
+            let repository = self.at_mut(repo);
+            let image = if let Way::File(tag) | Way::Manifest(tag) | Way::Attachments(tag) = way {
+                repository.own(tag).map(|image| image.build)
+            } else if let Way::Image(build) | Way::Digest { build, .. } = way {
+                Some(build)
+            } else {
+                None
+            };
+            repository.used.extend(with_platforms(image).into_iter().map(|part| (part, now)));
+        }
+    }
+
     /// A copy of an index brings its platforms with their attachments, and without their tags.
     pub(super) fn copy_platforms(&mut self, [source, target]: [Repo; 2], index: Build) {
         let now = self.now;
         for platform in self.at(source).platforms_of(index).cloned().collect::<Vec<_>>() {
             let repository = self.at_mut(target);
-            let is_signed = |it: &Artifact| it.attachments.contains(&crate::names::Form::Tag);
+            let is_signed = |it: &Artifact| it.attachments.contains(&Form::Tag);
             let present = repository.image(platform.build);
             let mut copy = Artifact {
                 attachments: platform.attachments.clone(),

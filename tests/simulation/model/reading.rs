@@ -104,6 +104,7 @@ impl Model {
 
     pub(super) fn look(&mut self, who: Who, repo: Repo, way: Way) {
         let now = self.now;
+        self.note_use(repo, way);
         if let Some((cache, item, build)) = self.fetches(who, repo, way) {
             // Above its quota, a cache passes the file on.
             if self.room_to_fetch(cache, item, build) == Ok(true) {
@@ -377,7 +378,9 @@ impl Model {
         } else if repository.remains.contains(&blob) {
             vec![Found::Missing, Found::Refused, Found::Content(build)]
         } else {
-            vec![Found::Missing]
+            // `reference/formats.md`, "Rights on /v2": nobody learns so which files a minimum age withholds.
+            let is_hidden = self.has_minimum_age(repo) && !self.may(who, Right::Configure, repo);
+            [Found::Missing].into_iter().chain(is_hidden.then_some(Found::Refused)).collect()
         };
         found.into_iter().map(Exactly).collect()
     }

@@ -26,6 +26,8 @@ pub struct Repository {
     /// The blocks that have ended with the repository, and when the last of them did.
     pub(super) ended_blocks: BTreeSet<Item>,
     pub(super) ended: Time,
+    /// When each image was last pulled.
+    pub(super) used: BTreeMap<Build, Time>,
     /// npm's tag `latest`.
     pub(super) latest: BTreeMap<Package, Version>,
     pub(super) snapshot_of: Option<Place>,
@@ -118,6 +120,7 @@ impl Repository {
             undone: None,
             ended_blocks: BTreeSet::new(),
             ended: Time::default(),
+            used: BTreeMap::new(),
             latest: BTreeMap::new(),
             snapshot_of: None,
             is_frozen_cache: false,

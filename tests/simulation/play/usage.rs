@@ -20,7 +20,7 @@ impl Game {
                 indexes.insert(repo, self.product.bytes_of_stored_index(repo).await);
             }
         }
-        self.possible.keep_if_needed(|model| compare(model, &usage, &indexes))?;
+        self.possible.keep(|model| compare(model, &usage, &indexes))?;
         let of_team = |team: &Team| (*team, bytes_in(&usage["teams"], "name", &team.to_string()));
         let teams: BTreeMap<_, _> = Team::ALL.iter().map(of_team).collect();
         self.possible.each(|model| model.usage = Some(teams.clone()));

@@ -275,6 +275,8 @@ pub(crate) enum Change {
     DeleteManifest {
         repository: RepositoryName,
         digest: Digest,
+        /// Whether the manifests that it lists go too, unless they have a tag or are in another index.
+        with_platforms: bool,
         stamp: Stamp,
     },
     DeleteTag {

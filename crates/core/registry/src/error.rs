@@ -61,11 +61,11 @@ pub enum Error {
     /// The request must not create the repository.
     #[error("{0} has been deleted")]
     Deleted(String),
-    /// It was to become a snapshot.
-    #[error("{0} exists: give the snapshot a new name")]
+    /// See [`crate::premises::rely_on_unused`].
+    #[error("{0} has got content meanwhile")]
     Used(String),
     /// See [`crate::premises::NoRival`].
-    #[error("{0} has been published or fetched elsewhere at the same moment: try again")]
+    #[error("the name {0} has got another source at the same moment: try again")]
     Rival(String),
     /// A released name keeps its digest, whoever asks.
     #[error("{0}")]

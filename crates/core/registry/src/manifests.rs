@@ -184,9 +184,24 @@ impl Registry {
         digest: &Digest,
         author: Author,
     ) -> Result<Option<Sequence>, Error> {
+        self.delete_image(repository, digest, false, author).await
+    }
+
+    /// Like [`Self::delete_manifest`]. The platforms of an index can go too, unless they have a tag or are in another.
+    pub async fn delete_image(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+        with_platforms: bool,
+        author: Author,
+    ) -> Result<Option<Sequence>, Error> {
         let stamp = Stamp::now(author);
-        let change =
-            Change::DeleteManifest { repository: repository.clone(), digest: *digest, stamp: stamp.clone() };
+        let change = Change::DeleteManifest {
+            repository: repository.clone(),
+            digest: *digest,
+            with_platforms,
+            stamp: stamp.clone(),
+        };
         let applied = self.inner.catalog.apply(change).await?;
         self.after_deletion(repository, &stamp).await;
         Ok(applied.sequence)

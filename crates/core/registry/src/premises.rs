@@ -28,6 +28,10 @@ pub(crate) struct Premise {
     /// It holds the marks of a repository that has no content.
     pub(crate) is_unused: bool,
     pub(crate) no_rival: Option<Arc<NoRival>>,
+    /// The marks of the snapshot that it is exist.
+    pub(crate) is_snapshot: bool,
+    /// Unless it exists itself, none of these does.
+    pub(crate) absent: Vec<RepositoryName>,
     /// The only tags that a deletion may remove or leave incomplete. None if it may do so with any.
     pub(crate) deletable: Option<Arc<BTreeSet<Tag>>>,
 }
@@ -63,6 +67,11 @@ pub fn rely_on_no_snapshot(repository: &RepositoryName) {
     update(repository, |premise| premise.is_no_snapshot = true);
 }
 
+/// The current request's changes in a snapshot fail with [`Error::Deleted`](crate::Error::Deleted) once its marks are gone.
+pub fn rely_on_snapshot(repository: &RepositoryName) {
+    update(repository, |premise| premise.is_snapshot = true);
+}
+
 /// While it is so, the current request's changes of a snapshot's marks fail with [`Error::Used`](crate::Error::Used) if
 /// the snapshot has content.
 pub fn rely_on_unused(marks: &RepositoryName, is_so: bool) {
@@ -72,6 +81,17 @@ pub fn rely_on_unused(marks: &RepositoryName, is_so: bool) {
 /// The current request's changes in the part fail with [`Error::Rival`](crate::Error::Rival) unless this holds.
 pub fn rely_on_no_rival(part: &RepositoryName, condition: NoRival) {
     update(part, |premise| premise.no_rival = Some(Arc::new(condition)));
+}
+
+/// The current request cannot create the repository, and fails with [`Error::Deleted`](crate::Error::Deleted) instead.
+pub fn rely_on_existence(repository: &RepositoryName) {
+    update(repository, |premise| premise.exists = true);
+}
+
+/// The current request cannot create the repository once one of the `others` exists, and then fails with
+/// [`Error::Rival`](crate::Error::Rival).
+pub fn rely_on_absent(repository: &RepositoryName, others: Vec<RepositoryName>) {
+    update(repository, |premise| premise.absent = others);
 }
 
 /// The current request's deletions in the repository fail with [`Error::Unchecked`](crate::Error::Unchecked) if they

@@ -76,6 +76,10 @@ impl<'a> Holders<'a> {
         }
     }
 
+    pub(crate) fn is_stored(&self, candidate: &Candidate) -> bool {
+        self.stored.contains(&candidate)
+    }
+
     /// Whether no upstream may be asked for the name.
     pub(crate) fn is_private(&self) -> bool {
         match self.choice() {

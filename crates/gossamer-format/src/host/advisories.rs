@@ -11,7 +11,7 @@ use gossamer_guards::calls::{
     VERDICTS_PATH, VerdictQuery, Verdicts,
 };
 use gossamer_guards::{Advisory, ecosystems};
-use gossamer_sdk::NameCheck;
+use gossamer_sdk::Attempt;
 
 use super::Shared;
 use super::api::Failure;
@@ -38,9 +38,9 @@ async fn name(
         arriving.name = name;
         arriving.checksums.insert(digest.algorithm().as_str().to_owned(), digest.hex());
     }
-    let check = NameCheck::begin();
-    let refusal = check.clone().scope(host.refusal_of_copy(&repository, &arriving)).await?;
-    Ok(Json(NameAnswer { refusal, rivals: check.repositories() }))
+    let attempt = Attempt::begin();
+    let refusal = attempt.clone().scope(host.refusal_of_copy(&repository, &arriving)).await?;
+    Ok(Json(NameAnswer { refusal, rivals: attempt.repositories() }))
 }
 
 async fn origin(

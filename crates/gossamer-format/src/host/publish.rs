@@ -10,7 +10,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::budget::{self, UPLOADS};
 use gossamer_sdk::files::calls::released::Released;
 use gossamer_sdk::files::calls::{Commit, Unmet};
-use gossamer_sdk::{Digest, NameCheck, without_quota};
+use gossamer_sdk::{Attempt, Digest, without_quota};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -73,7 +73,7 @@ impl Shared {
             self.admit(repository, &upload, &through).await?;
             without_quota(Box::pin(self.publish(repository, &upload, &body, is_retry))).await?;
         } else if !upload.files.is_empty() {
-            let adding = NameCheck::run(|| async {
+            let adding = Attempt::run(|| async {
                 self.admit(repository, &upload, &through).await?;
                 // An import states the date. It may bring patched packages of others, so it reserves nothing.
                 let namespace = match published {

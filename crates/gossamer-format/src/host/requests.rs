@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use futures::FutureExt as _;
 use gossamer_sdk::files::calls::supplied::Serve;
-use gossamer_sdk::{NameCheck, TaskScope};
+use gossamer_sdk::{Attempt, TaskScope};
 use percent_encoding::percent_decode_str;
 use tracing::warn;
 
@@ -171,7 +171,7 @@ impl Shared {
             let lookup = Lookup::new(&download.package, view.clone(), None);
             return self.index(repository, &lookup, &request.url).boxed().await?.answer(&head.headers);
         }
-        let sending = NameCheck::run(|| self.send_file(repository, download, head));
+        let sending = Attempt::run(|| self.send_file(repository, download, head));
         let answer = tokio::time::timeout(WAIT, sending).await;
         answer.unwrap_or_else(|_| self.wait_again(request))
     }

@@ -10,6 +10,7 @@ use gossamer_oci::files::check::Usage;
 use super::attachments::{Attachments, Brought, is_attachment};
 use super::omissions::Omissions;
 use super::{AnyLifecycle, Fields, Promoted, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
+use crate::Attempt;
 use crate::beskar::ApiError;
 use crate::client::copy::{Checked, Copier};
 use crate::layout::{AnyRepository, Layout, Repository, title};
@@ -168,12 +169,12 @@ impl AnyLifecycle {
         omissions.add(self.promote_metadata((source, target), fields, true).await?);
         omissions.require_allowed(fields.allow_incomplete)?;
         for attachments in attached {
-            attachments.copy(&mut brought, fields.dry_run).await?;
+            attachments.copy(&mut brought, fields.dry_run).await.inspect_err(note_race)?;
         }
         if fields.dry_run {
             return Ok((counts, brought));
         }
-        self.carry_out_all(steps, fields, selection).await?;
+        self.carry_out_all(steps, fields, selection).await.inspect_err(note_race)?;
         brought.omissions.add(self.promote_metadata((source, target), fields, false).await?);
         // With nothing to copy, an earlier attempt may have ended before clients saw its files.
         let parts = if promoted.is_empty() { complete } else { promoted };
@@ -594,6 +595,13 @@ impl AnyLifecycle {
             name if self.copies_fetched && has_fetched_files(name) => Role::Content,
             name => self.format.role(name, entry),
         }
+    }
+}
+
+/// All was checked, so another request has caused such an error. Checking again finds what holds after that.
+fn note_race(error: &ApiError) {
+    if matches!(error, ApiError::Aborted(_) | ApiError::Busy(_) | ApiError::NotFound(_)) {
+        Attempt::lose();
     }
 }
 

@@ -151,8 +151,10 @@ pub(crate) async fn delete(
             }
             Err(error) => return Err(error),
         }
+        // A commit removes only the tag, and subscribers know a deletion by the event of the manifest.
+        registry.delete_untagged(part, &digest).await?;
+        return Ok(true);
     }
-    // A commit removes only the tag, and subscribers know a deletion by the event of the manifest.
     registry.delete_manifest(part, &digest).await?;
     Ok(true)
 }

@@ -108,8 +108,15 @@ impl Index {
     pub(crate) async fn refresh(&self, place: &Place, changed: &Changed) -> Result<(), IndexError> {
         let lock = self.projects.of(place.registry().as_str());
         let _guard = lock.lock().await;
-        let is_there = self.refresh_project(place, changed).await?;
-        self.list(place, is_there).await
+        let refreshing = async {
+            let is_there = self.refresh_project(place, changed).await?;
+            self.list(place, is_there).await
+        };
+        match refreshing.await {
+            // A repository that was deleted meanwhile has no pages.
+            Err(IndexError::Client(error)) if error.code() == gossamer_sdk::Code::UnknownRepository => Ok(()),
+            refreshed => refreshed,
+        }
     }
 
     /// Stores the project's page in both of its forms, of which the registry may have lost either.

@@ -119,9 +119,13 @@ fn unpacked_max(size: u64) -> u64 {
 fn is_inside(path: &str) -> bool {
     let path = path.strip_suffix('/').unwrap_or(path);
     !path.is_empty()
-        && !path.contains(['\\', ':'])
+        && !path.contains('\\')
         && !path.contains(char::is_control)
-        && path.split('/').all(|part| !matches!(part, "" | "." | ".."))
+        && path.split('/').all(|part| !matches!(part, "" | "." | "..") && !names_drive(part))
+}
+
+fn names_drive(part: &str) -> bool {
+    part.chars().nth(1) == Some(':')
 }
 
 // === impl Flaw ===

@@ -1,6 +1,6 @@
 //! Keeps other content from the name of a file that is only spelt differently.
 
-use gossamer_sdk::{Digest, NameCheck, RegistryClient};
+use gossamer_sdk::{Attempt, Digest, RegistryClient};
 use pep440_rs::Version;
 
 use crate::deleted;
@@ -15,7 +15,7 @@ pub(crate) async fn refusal(
     place: &Place,
     files: &[(&FileName, &Digest)],
 ) -> Result<Option<String>, IndexError> {
-    NameCheck::reads_same_part();
+    Attempt::reads_same_part();
     let mut known: Vec<(FileName, String)> = Vec::new();
     for entry in index.files(place).await? {
         // A published file has only this hash.

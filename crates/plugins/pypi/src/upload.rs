@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use axum::extract::Request;
 use gossamer_format::embedded::{GROUP, PUBLISHED, stated_time};
-use gossamer_sdk::{Chain, ClientError, NameCheck, Precondition, Reference};
+use gossamer_sdk::{Attempt, Chain, ClientError, Precondition, Reference};
 use pep440_rs::Version;
 use time::OffsetDateTime;
 use tracing::{info, warn};
@@ -66,7 +66,7 @@ impl Pypi {
                 // Other files may have come and gone while this one was being stored.
                 let lock = self.publishing.of(place.registry().as_str());
                 let _guard = lock.lock().await;
-                let publishing = NameCheck::run(|| async {
+                let publishing = Attempt::run(|| async {
                     self.admit(&place, &file.name, &file.content, &through).await?;
                     self.publish(&place, &file).await
                 });

@@ -139,10 +139,22 @@ impl Keyring {
     pub fn verify_document(&self, armoured: &[u8], document: &[u8]) -> Result<(), NotTrusted> {
         let unreadable = |error: pgp::errors::Error| NotTrusted::Unreadable(error.to_string());
         let (signatures, _) = DetachedSignature::from_armor_many(armoured).map_err(unreadable)?;
+        let signatures: Vec<_> = signatures.collect::<Result<_, _>>().map_err(unreadable)?;
+        self.verify_any(signatures.into_iter().map(|it| Ok(it.signature)), document).map(drop)
+    }
+
+    /// The first of several signatures that one of the keys has made of `content`. Publishers sign twice while they
+    /// change their key.
+    pub fn verify_any(
+        &self,
+        signatures: impl IntoIterator<Item = Result<Signature, NotTrusted>>,
+        content: &[u8],
+    ) -> Result<Signature, NotTrusted> {
         let mut refused = NotTrusted::Unsigned;
         for signature in signatures {
-            match self.verify(&signature.map_err(unreadable)?.signature, document) {
-                Ok(()) => return Ok(()),
+            match signature.and_then(|signature| self.verify(&signature, content).map(|()| signature)) {
+                Ok(signature) => return Ok(signature),
+                Err(NotTrusted::Stranger) if !matches!(refused, NotTrusted::Unsigned) => {}
                 Err(error) => refused = error,
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gossamer_sdk::NameCheck;
+use gossamer_sdk::Attempt;
 use gossamer_settings::HidingUploads;
 use tracing::warn;
 
@@ -330,7 +330,7 @@ impl Shared {
 impl Group {
     /// What is decided about a name no longer holds once a member gets a file of it.
     pub(super) fn note_rivals(&self) {
-        NameCheck::reads(self.members.iter().map(|member| member.repository.as_str()));
+        Attempt::reads(self.members.iter().map(|member| member.repository.as_str()));
     }
 
     fn rule_for(&self, publisher: &Settings) -> HidingUploads {

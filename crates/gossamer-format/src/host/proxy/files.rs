@@ -6,7 +6,7 @@ use futures::FutureExt as _;
 use gossamer_egress::Reporter;
 use gossamer_sdk::Code;
 use gossamer_sdk::files::calls::Expected;
-use gossamer_sdk::{Digest, NameCheck, RepositoryName};
+use gossamer_sdk::{Attempt, Digest, RepositoryName};
 use reqwest::StatusCode;
 use tracing::info;
 
@@ -43,7 +43,7 @@ struct Pull<'a> {
     /// Whether the client gets nothing before the file is stored and judged.
     is_held: bool,
     /// By which the request has found that the name is the upstream's.
-    check: Option<NameCheck>,
+    attempt: Option<Attempt>,
 }
 
 /// What the upstream calls the stored content of a file that changes.
@@ -131,12 +131,13 @@ impl Remote {
         let flights = &self.host.proxy.files;
         let flight = format!("{what} {} {is_held}{}", download.package, self.age_key());
         let download = download.clone();
-        let check = NameCheck::current();
+        let attempt = Attempt::current();
         let result = self.obtain(flights, &flight, fallback, move |remote, reporter| {
             async move {
                 let _turn = remote.turn("files", fallback).await;
                 let stored = remote.fetched_file(&download.package, &download.name).await?;
-                let result = Pull { remote, reporter, download, listed, stored, is_held, check }.run().await;
+                let result =
+                    Pull { remote, reporter, download, listed, stored, is_held, attempt }.run().await;
                 if notes_misses {
                     remote.note_presence(&what, was_missing, result.as_ref().err()).await;
                 }
@@ -234,7 +235,7 @@ impl Pull<'_> {
         let arriving =
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !self.is_held);
         match (self.store(verified).await, arriving) {
-            (Err(_), _) if self.check.as_ref().is_some_and(NameCheck::has_lost) => Err(late()),
+            (Err(_), _) if self.attempt.as_ref().is_some_and(Attempt::has_lost) => Err(late()),
             (Ok(()), _) => Ok((None, if is_refreshed { remote.refresh() } else { Duration::ZERO })),
             // A full disk or a full quota stops only writes.
             (Err(error), Some(arriving))
@@ -346,8 +347,8 @@ impl Pull<'_> {
     /// What a client has got as it arrived is recorded in any case, so that `doctor` can tell of a name that hides it.
     async fn put(&self, file: File, expected: Option<Expected>) -> Result<()> {
         let putting = self.remote.put_fetched(vec![(file, expected)]);
-        match self.check.clone() {
-            Some(check) if self.is_held || !self.streams() => check.scope(putting).await,
+        match self.attempt.clone() {
+            Some(attempt) if self.is_held || !self.streams() => attempt.scope(putting).await,
             Some(_) | None => putting.await,
         }
     }
@@ -382,7 +383,7 @@ impl Pull<'_> {
                 failed => failed,
             }
         };
-        if self.check.as_ref().is_some_and(NameCheck::has_lost) {
+        if self.attempt.as_ref().is_some_and(Attempt::has_lost) {
             return stored;
         }
         // That a policy refuses a package is no fault.

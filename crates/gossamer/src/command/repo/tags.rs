@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use gossamer_events::repository_name;
-use gossamer_oci::refusal::Code;
-use gossamer_oci::{Reference, RepositoryName, media_type};
+use gossamer_oci::{Reference, RepositoryName};
 use gossamer_server::api::{ArtifactDetails, ArtifactQuery, ResolvedName, calls};
 use gossamer_server::digest_of_tags;
 use reqwest::Method;
@@ -98,9 +97,9 @@ async fn delete_for_good(
     delete_image(api, repository, image).await
 }
 
-/// The core takes its attachments along. Its platforms go unless they have a tag or are in another index.
+/// The core takes its attachments along, and its platforms unless they have a tag or are in another index.
 ///
-/// The core spares each that has got a tag, or come into a tagged index, since it was found.
+/// It refuses if the image has got a tag, or come into a tagged index, since it was found.
 async fn delete_image(
     api: &Api,
     repository: &RepositoryName,
@@ -110,52 +109,23 @@ async fn delete_image(
     if let Some(index) = image.indexes.first() {
         anyhow::bail!("{name} is a part of {repository}@{index}: delete that first");
     }
-    let (root, tags) = (image.digest.clone(), image.tags.clone());
-    let mut open = vec![image];
+    let seen = digest_of_tags(image.tags.iter().map(String::as_str));
+    let path = format!("/v2/{repository}/manifests/{}?if_tags={seen}&platforms=true", image.digest);
+    api.send(api.request(Method::DELETE, &path)).await.with_context(|| format!("cannot delete {name}"))?;
+    let platforms = image.content.iter().flat_map(|content| &content.manifests);
     let mut kept = Vec::new();
-    while let Some(image) = open.pop() {
-        let platforms = platforms(&image)?;
-        let seen = digest_of_tags(image.tags.iter().map(String::as_str));
-        let path = format!("/v2/{repository}/manifests/{}?if_tags={seen}", image.digest);
-        match api.send(api.request(Method::DELETE, &path)).await {
-            Err(error) if image.digest != root && Failure::code_of(&error) == Some(Code::Conflict) => {
-                kept.extend(find(api, repository, &image.digest.parse()?).await?.tags);
-                continue;
-            }
-            sent => sent.with_context(|| format!("cannot delete {repository}@{}", image.digest))?,
-        };
-        for platform in platforms {
-            match find(api, repository, &platform).await {
-                Ok(platform) if platform.tags.is_empty() && platform.indexes.is_empty() => {
-                    open.push(platform)
-                }
-                Ok(platform) => kept.extend(platform.tags),
-                Err(error) if Failure::is_not_found(&error) => {}
-                Err(error) => return Err(error),
-            }
+    for platform in BTreeSet::from_iter(platforms.map(|platform| &platform.digest)) {
+        match find(api, repository, &platform.parse()?).await {
+            Ok(platform) => kept.extend(platform.tags),
+            Err(error) if Failure::is_not_found(&error) => {}
+            Err(error) => return Err(error),
         }
     }
     let mut sentence = format!("Deleted the image {name}.");
     if !kept.is_empty() {
         sentence += &format!(" Its platforms with tags of their own stay: {}.", kept.join(", "));
     }
-    Ok((json!({ "deleted": name, "tags": tags, "remaining_platforms": kept }), sentence))
-}
-
-/// Fails for an index that a guard or a policy withholds. Deleting it alone would leave its platforms in silence.
-fn platforms(image: &ArtifactDetails) -> anyhow::Result<Vec<Reference>> {
-    let is_index =
-        [media_type::IMAGE_INDEX, media_type::DOCKER_MANIFEST_LIST].contains(&image.media_type.as_str());
-    let Some(content) = &image.content else {
-        ensure!(
-            !is_index,
-            "the platforms of {} are withheld: delete its tags, and use --untagged-for",
-            image.digest
-        );
-        return Ok(Vec::new());
-    };
-    let digests: BTreeSet<_> = content.manifests.iter().map(|platform| &platform.digest).collect();
-    Ok(digests.into_iter().map(|digest| digest.parse()).collect::<Result<_, _>>()?)
+    Ok((json!({ "deleted": name, "tags": image.tags, "remaining_platforms": kept }), sentence))
 }
 
 fn parse(name: &str) -> anyhow::Result<(RepositoryName, Reference)> {

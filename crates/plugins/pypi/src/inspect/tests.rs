@@ -102,11 +102,12 @@ fn bombs_and_climbing_paths_are_refused() {
     let bomb = [&GOOD[..], &[("zeros", &*zeros)]].concat();
     assert!(matches!(inspect(WHEEL, &wheel(&bomb)), Err(Flaw::Bomb)));
     assert!(matches!(inspect(SOURCE, &source(&[("demo-1.0/zeros", &zeros)])), Err(Flaw::Bomb)));
-    for path in ["../x", "/etc/passwd", "a/../../x", "C:x", "a\\..\\x", "a//b"] {
+    for path in ["../x", "/etc/passwd", "a/../../x", "C:x", "a/C:x", "a\\..\\x", "a//b"] {
         let climbing = [&GOOD[..], &[(path, "")]].concat();
         assert!(matches!(inspect(WHEEL, &wheel(&climbing)), Err(Flaw::Path(_))), "{path}");
         assert!(!is_inside(path), "{path}");
     }
+    assert!(is_inside("demo/migrations/2026-01-01T10:00.py"));
 }
 
 #[test]

@@ -28,8 +28,10 @@ impl RpmFile {
         let payload = beginning.get(place(end)..).unwrap_or_default().chain(rest);
         match self.payload_digest() {
             Some(expected) => {
-                let signature = self.header_signature()?;
-                keys.verify(&signature, header)?;
+                let packets = self.metadata.raw_signatures();
+                let packets = packets.map_err(|error| NotTrusted::Unreadable(error.to_string()))?;
+                let signature =
+                    keys.verify_any(packets.iter().map(|packet| openpgp::signature(packet)), header)?;
                 if hash(payload).map_err(NotTrusted::Interrupted)? != expected {
                     return Err(NotTrusted::Wrong);
                 }
@@ -49,12 +51,6 @@ impl RpmFile {
         let header = &self.metadata.header;
         let digests = header.get_entry_data_as_string_array(IndexTag::RPMTAG_PAYLOADSHA256).ok()?;
         digests.first().copied()
-    }
-
-    fn header_signature(&self) -> Result<openpgp::Signature, NotTrusted> {
-        let signatures = self.metadata.raw_signatures();
-        let signatures = signatures.map_err(|error| NotTrusted::Unreadable(error.to_string()))?;
-        openpgp::signature(signatures.first().ok_or(NotTrusted::Unsigned)?)
     }
 
     fn whole_signature(&self) -> Result<openpgp::Signature, NotTrusted> {

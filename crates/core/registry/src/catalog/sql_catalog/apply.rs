@@ -99,8 +99,8 @@ pub(super) fn apply(
             blobs::delete(connection, effects, (repository, digest), *at)
         }
         Change::PutManifest(put) => manifests::put(connection, effects, put),
-        Change::DeleteManifest { repository, digest, stamp } => {
-            deletion::manifest(connection, effects, repository, digest, stamp)
+        Change::DeleteManifest { repository, digest, with_platforms, stamp } => {
+            deletion::manifest(connection, effects, (repository, digest), *with_platforms, stamp)
         }
         Change::DeleteTag { repository, tag, stamp } => {
             deletion::tag(connection, effects, repository, tag, stamp)

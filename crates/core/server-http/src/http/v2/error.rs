@@ -110,6 +110,11 @@ struct ErrorResponse {
 // === impl Failure ===
 
 impl Failure {
+    /// Whether it is about the request, and no fault of the core or its stores.
+    pub(in crate::http) fn is_refusal(&self) -> bool {
+        self.response().status.is_client_error()
+    }
+
     #[cfg(test)]
     pub(super) fn status(&self) -> StatusCode {
         self.response().status
@@ -331,7 +336,7 @@ fn our_fault(status: StatusCode) -> ErrorResponse {
 fn code_of_registry(error: &Error, status: StatusCode) -> Code {
     if matches!(error, Error::QuotaExceeded { .. }) {
         Code::Quota
-    } else if matches!(error, Error::NameUnknown(_)) {
+    } else if matches!(error, Error::NameUnknown(_) | Error::Deleted(_)) {
         Code::UnknownRepository
     } else {
         Code::of_status(status)

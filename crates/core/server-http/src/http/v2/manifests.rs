@@ -78,12 +78,13 @@ async fn delete(
     if call.query.get("replaced").is_some() {
         return forget_replaced(call, repository, reference).await;
     }
+    let with_platforms = call.query.get("platforms").is_some_and(|value| value == "true");
     let delete = || {
         let deleting = async {
             match reference {
                 Reference::Tag(tag) => call.registry().delete_tag(repository, tag, author(call)).await,
                 Reference::Digest(digest) => {
-                    call.registry().delete_manifest(repository, digest, author(call)).await
+                    call.registry().delete_image(repository, digest, with_platforms, author(call)).await
                 }
             }
         };

@@ -1,6 +1,8 @@
 //! Deletes tags and manifests with all that goes with them. Every way of deleting passes here.
 
-use gossamer_events::{Action, Origin};
+use std::collections::BTreeSet;
+
+use gossamer_events::{Action, Origin, Sequence};
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 
 use super::edit::Edit;
@@ -40,8 +42,8 @@ struct Rows<'a> {
 pub(super) fn manifest(
     connection: &Connection,
     effects: &mut Effects,
-    repository: &RepositoryName,
-    digest: &Digest,
+    (repository, digest): (&RepositoryName, &Digest),
+    with_platforms: bool,
     stamp: &Stamp,
 ) -> Result<Applied, Fault> {
     let unknown = || Error::ManifestUnknown(Reference::Digest(*digest));
@@ -58,7 +60,11 @@ pub(super) fn manifest(
     if is_by_plugin && stamp.clean_up.is_none() && manifest.tags.is_empty() && !manifest.has_subject {
         deletion.recorder.deleter.by = DeletedBy::Upkeep;
     }
-    Ok(deletion.carry_out(effects, &cascade, occasion)?)
+    let mut applied = deletion.carry_out(effects, &cascade, occasion)?;
+    if with_platforms {
+        applied.sequence = deletion.remove_unneeded(effects, &manifest.references)?.or(applied.sequence);
+    }
+    Ok(applied)
 }
 
 /// An image stays without the tag. A file is its tag, so for a user it goes as if its format had deleted it.
@@ -126,6 +132,29 @@ impl<'a> Deletion<'a> {
         occasion: Occasion,
     ) -> sql::Result<Applied> {
         self.carry_out(effects, &self.plan(roots, occasion)?, occasion)
+    }
+
+    /// Removes those of these manifests that have no tag and are in no index, and so on downwards. Returns the last event.
+    fn remove_unneeded(
+        &self,
+        effects: &mut Effects,
+        listed: &BTreeSet<Digest>,
+    ) -> sql::Result<Option<Sequence>> {
+        let mut open = Vec::from_iter(listed.iter().copied());
+        let mut last = None;
+        while !open.is_empty() {
+            let described = self.plan(&open, Occasion::Deleted)?.described;
+            open.retain(|digest| {
+                described.get(digest).is_some_and(|it| it.tags.is_empty() && it.parents.is_empty())
+            });
+            last = self.remove(effects, &open, Occasion::Deleted)?.sequence.or(last);
+            open = open
+                .iter()
+                .filter_map(|digest| described.get(digest))
+                .flat_map(|it| it.references.clone())
+                .collect();
+        }
+        Ok(last)
     }
 
     pub(super) fn carry_out(

@@ -80,6 +80,19 @@ impl Rules<'_> {
         if self.premise.exists && change.grows().is_some() && !self.exists(connection)? {
             return Err(Error::Deleted(owner_key(self.repository).to_owned()).into());
         }
+        if self.premise.is_snapshot
+            && let Some(marks) = snapshot_marks_of_any(self.repository)
+            && repository_id(connection, &marks)?.is_none()
+        {
+            return Err(Error::Deleted(self.repository.to_string()).into());
+        }
+        for other in &self.premise.absent {
+            if repository_id(connection, other)?.is_some()
+                && repository_id(connection, self.repository)?.is_none()
+            {
+                return Err(Error::Rival(self.repository.to_string()).into());
+            }
+        }
         if self.premise.is_unused
             && let Some((snapshot, _)) = self.repository.as_str().rsplit_once('/')
             && self.is_used(connection, snapshot)?

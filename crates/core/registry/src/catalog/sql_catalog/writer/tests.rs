@@ -145,7 +145,12 @@ fn steps_among(manifests: u32) -> [u64; 3] {
     }
     let rebuilding = steps.swap(0, Ordering::Relaxed);
     let [one, all] = [
-        Change::DeleteManifest { repository: name("a"), digest: manifest(1).manifest.digest, stamp: stamp() },
+        Change::DeleteManifest {
+            repository: name("a"),
+            digest: manifest(1).manifest.digest,
+            with_platforms: false,
+            stamp: stamp(),
+        },
         Change::DeleteRepository { repository: name("a"), stamp: stamp() },
     ]
     .map(|change| {

@@ -66,7 +66,7 @@ async fn require_as_seen(
     affected: &[Tag],
 ) -> Result<(), Failure> {
     let own = call.registry().tags_of(repository, manifest).await?;
-    let attached = call.registry().attached_tags(repository, *manifest).await?;
+    let attached = attached_to_image(call, repository, *manifest).await?;
     if premises::digest_of_tags(own.iter().map(Tag::as_str)) != seen {
         return Err(Failure::Conflict(format!(
             "the tags of {repository}@{manifest} have changed meanwhile, so it stays"
@@ -76,6 +76,27 @@ async fn require_as_seen(
         Some(tag) => Err(Failure::Conflict(format!("{repository}:{tag} needs the image too, so it stays"))),
         None => Ok(()),
     }
+}
+
+/// The tags that are attached to an image or its platforms, at any depth.
+async fn attached_to_image(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    image: Digest,
+) -> Result<Vec<Tag>, Failure> {
+    let mut tags = Vec::new();
+    let (mut open, mut seen) = (vec![image], BTreeSet::new());
+    while let Some(digest) = open.pop() {
+        let stored = match call.registry().manifest(repository, &digest.into()).await {
+            Err(Error::ManifestUnknown(_)) => continue,
+            stored => stored?,
+        };
+        open.extend(
+            stored.manifest.children().iter().map(|child| child.digest).filter(|child| seen.insert(*child)),
+        );
+        tags.extend(call.registry().attached_tags(repository, digest).await?);
+    }
+    Ok(tags)
 }
 
 pub(in crate::http::v2) async fn manifest(

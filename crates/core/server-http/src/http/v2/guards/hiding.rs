@@ -51,6 +51,13 @@ pub(super) async fn require_nothing_hidden(
     if call.is_dry_run() {
         return Ok(());
     }
+    let mut rivals = Vec::new();
+    for (candidates, holders) in in_groups.iter().zip(&all_holders).filter(|(it, _)| !it.allows_hiding) {
+        let absent =
+            candidates.all.iter().filter(|it| !holders.is_stored(it) && it.repository != *repository);
+        rivals.extend(absent.map(|it| it.repository.clone()));
+    }
+    premises::rely_on_absent(repository, rivals);
     for holders in all_holders {
         // A push can state an earlier date, which must not make it the first.
         if let Some(publisher) = holders.publisher().await? {

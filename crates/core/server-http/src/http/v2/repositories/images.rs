@@ -31,6 +31,9 @@ use crate::http::v2::error::Failure;
 use crate::http::v2::guards::{pushes, snapshots};
 use crate::http::v2::{Shared, V2};
 
+/// How often a promotion is planned while its repositories keep changing.
+const ATTEMPTS_MAX: usize = 4;
+
 /// The copies that a core makes at once. Each holds its plan in memory, and the others wait.
 static TURNS: Semaphore = Semaphore::const_new(4);
 
@@ -163,12 +166,17 @@ impl Promotion {
             return Err(Failure::ReadOnly(format!("{to} is a snapshot, and does not change")));
         }
         let _turn = TURNS.acquire().await;
-        let mut selection = plan::select(&call, from, names).await?;
-        plan::leave_out_refused(&call, from, &mut selection).await?;
-        let plan = Plan::checked(&call, (from, to), &selection, *force).await?;
-        if !*dry_run {
-            plan.carry_out(&call).await?;
+        let mut attempts = 0;
+        loop {
+            let mut selection = plan::select(&call, from, names).await?;
+            plan::leave_out_refused(&call, from, &mut selection).await?;
+            let plan = Plan::checked(&call, (from, to), &selection, *force).await?;
+            let copied = if *dry_run { Ok(()) } else { plan.carry_out(&call).await };
+            attempts += 1;
+            // All was checked, so another request has caused a refusal. Checking again finds what holds after that.
+            if attempts == ATTEMPTS_MAX || !copied.as_ref().is_err_and(Failure::is_refusal) {
+                return copied.map(|()| plan.counts);
+            }
         }
-        Ok(plan.counts)
     }
 }

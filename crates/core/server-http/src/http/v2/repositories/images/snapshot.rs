@@ -27,6 +27,8 @@ const BEGUN: &str = "begun";
 /// Set after the last one. From then on, nothing does.
 const FROZEN: &str = "frozen";
 
+const DELETION_ROUNDS_MAX: usize = 8;
+
 /// Continues a snapshot of the same source that is unfinished.
 pub(super) async fn take(
     state: &Shared,
@@ -63,6 +65,8 @@ pub(super) async fn take(
         set_mark(&call, &marks, BEGUN.parse()?, &mark).await?;
         premises::rely_on_unused(&marks, false);
     }
+    premises::rely_on_snapshot(to);
+    premises::rely_on_existence(&marks);
     plan.carry_out(&call).await?;
     remove_surplus(&call, to, &selection).await?;
     set_mark(&call, &marks, FROZEN.parse()?, &mark).await?;
@@ -83,15 +87,24 @@ pub(super) async fn delete(
             "{repository} is no snapshot; `gossamer repo delete` deletes other repositories"
         )));
     }
-    let sequence = match deletes::repository(&call, repository).await {
-        Ok(()) => super::super::delete_checked(&call, repository).await?,
-        // The deletion was interrupted, or the snapshot was before its first image.
-        Err(Failure::Registry(error)) if matches!(*error, Error::NameUnknown(_)) => None,
-        Err(failure) => return Err(failure),
-    };
     let marks = marks_of(repository)?;
-    call.registry().delete_repository(&marks, manifests::author(&call)).await?;
-    Ok(sequence)
+    premises::rely_on_unused(&marks, true);
+    let mut sequence = None;
+    let mut rounds = 0;
+    loop {
+        match deletes::repository(&call, repository).await {
+            Ok(()) => sequence = super::super::delete_checked(&call, repository).await?,
+            // The deletion was interrupted, or the snapshot was before its first image.
+            Err(Failure::Registry(error)) if matches!(*error, Error::NameUnknown(_)) => {}
+            Err(failure) => return Err(failure),
+        }
+        rounds += 1;
+        match call.registry().delete_repository(&marks, manifests::author(&call)).await {
+            // The snapshot is still being taken.
+            Err(Error::Used(_)) if rounds < DELETION_ROUNDS_MAX => {}
+            deleted => return Ok(deleted.map(|_| sequence)?),
+        }
+    }
 }
 
 fn marks_of(snapshot: &RepositoryName) -> Result<RepositoryName, Failure> {

@@ -1,4 +1,4 @@
-//! Lets the transaction confirm what a format has checked about the source of a name.
+//! Repeats work whose checks another request has outdated. The transaction confirms those about the source of a name.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,45 +8,45 @@ use gossamer_keep::rivals::{HEAD_HEADER, NO_RIVAL_HEADER, NoRival, RIVAL_HEADER}
 use http::{HeaderMap, HeaderValue};
 
 /// A refusal tells the newest event, so only a further rival or a core that lags causes a third attempt.
-const ATTEMPTS_MAX: u32 = 16;
+const ATTEMPTS_MAX: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// From the latest answer of a core. An older value only causes needless attempts.
 static HEAD: AtomicU64 = AtomicU64::new(0);
 
 tokio::task_local! {
-    static CURRENT: NameCheck;
+    static CURRENT: Attempt;
 }
 
-/// One attempt to check names and to write them. Cheap to clone.
+/// One attempt to check a change and to write it. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct NameCheck(Arc<Attempt>);
+pub struct Attempt(Arc<State>);
 
 #[derive(Debug)]
-struct Attempt {
+struct State {
     condition: Mutex<NoRival>,
     has_lost: AtomicBool,
 }
 
-impl NameCheck {
-    /// Runs `work`, which checks names and then writes them, again whenever a rival has come between.
+impl Attempt {
+    /// Runs `work`, which checks and then writes, again whenever it has lost a race.
     pub async fn run<T, E, F: Future<Output = Result<T, E>>>(mut work: impl FnMut() -> F) -> Result<T, E> {
         let mut attempts = 0;
         loop {
-            let check = Self::begin();
-            let result = check.clone().scope(work()).await;
+            let attempt = Self::begin();
+            let result = attempt.clone().scope(work()).await;
             attempts += 1;
-            if result.is_ok() || !check.has_lost() || attempts == ATTEMPTS_MAX {
+            if result.is_ok() || !attempt.has_lost() || attempts == ATTEMPTS_MAX {
                 return result;
             }
-            tokio::time::sleep(PAUSE * attempts).await;
+            tokio::time::sleep(PAUSE * attempts * attempts).await;
         }
     }
 
     /// Call it before the checks.
     pub fn begin() -> Self {
         let condition = NoRival { since: HEAD.load(Ordering::Acquire), ..NoRival::default() };
-        Self(Arc::new(Attempt { condition: Mutex::new(condition), has_lost: AtomicBool::new(false) }))
+        Self(Arc::new(State { condition: Mutex::new(condition), has_lost: AtomicBool::new(false) }))
     }
 
     pub fn current() -> Option<Self> {
@@ -60,15 +60,15 @@ impl NameCheck {
 
     /// Says that the current checks read the files of these repositories.
     pub fn reads<'a>(repositories: impl IntoIterator<Item = &'a str>) {
-        if let Some(check) = Self::current() {
-            check.condition().repositories.extend(repositories.into_iter().map(str::to_owned));
+        if let Some(attempt) = Self::current() {
+            attempt.condition().repositories.extend(repositories.into_iter().map(str::to_owned));
         }
     }
 
     /// Says that the current checks read the other files of the part that is written.
     pub fn reads_same_part() {
-        if let Some(check) = Self::current() {
-            check.condition().request.get_or_insert_with(rand::random);
+        if let Some(attempt) = Self::current() {
+            attempt.condition().request.get_or_insert_with(rand::random);
         }
     }
 
@@ -76,7 +76,14 @@ impl NameCheck {
         self.condition().repositories.iter().cloned().collect()
     }
 
-    /// Whether a write was refused for a rival.
+    /// Says that the current work fails for a change that has come after its checks.
+    pub(crate) fn lose() {
+        if let Some(attempt) = Self::current() {
+            attempt.0.has_lost.store(true, Ordering::Release);
+        }
+    }
+
+    /// Whether it has lost a race.
     pub fn has_lost(&self) -> bool {
         self.0.has_lost.load(Ordering::Acquire)
     }
@@ -87,7 +94,7 @@ impl NameCheck {
 }
 
 pub(super) fn attach(write: &mut HeaderMap) {
-    let condition = NameCheck::current().map(|check| check.condition().to_string());
+    let condition = Attempt::current().map(|attempt| attempt.condition().to_string());
     if let Some(Ok(condition)) = condition.map(HeaderValue::try_from) {
         write.insert(NO_RIVAL_HEADER, condition);
     }
@@ -97,9 +104,7 @@ pub(super) fn observe(answer: &HeaderMap) {
     if let Some(head) = answer.get(HEAD_HEADER).and_then(|head| head.to_str().ok()?.parse().ok()) {
         HEAD.store(head, Ordering::Release);
     }
-    if answer.contains_key(RIVAL_HEADER)
-        && let Some(check) = NameCheck::current()
-    {
-        check.0.has_lost.store(true, Ordering::Release);
+    if answer.contains_key(RIVAL_HEADER) {
+        Attempt::lose();
     }
 }
