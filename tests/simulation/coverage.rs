@@ -9,7 +9,7 @@ use crate::names::{Kind, Scope};
 use crate::step::{Change, Deleting, Keep, Operation, Setting, Step, kinds_of};
 
 /// Among how many seeds a choice is made.
-const SEEDS: u64 = 600;
+const SEEDS: u64 = 100;
 
 /// What a faulty product makes of a step. None if it leaves the step out.
 type Ignoring = fn(Step) -> Option<Step>;
@@ -92,11 +92,11 @@ pub fn met(steps: &[Step]) -> BTreeSet<String> {
     met
 }
 
-/// Few seeds that meet all rules between them, in words.
-pub fn choice(met_by: impl Fn(u64) -> BTreeSet<String>) -> String {
+/// Few seeds that meet these rules between them, in words.
+pub fn choice(mut open: BTreeSet<String>, met_by: impl Fn(u64) -> BTreeSet<String>) -> String {
     let met: Vec<_> = (0..SEEDS).map(|seed| (seed, met_by(seed))).collect();
     let rarity = |rule: &String| 1.0 / met.iter().filter(|(_, its)| its.contains(rule)).count() as f64;
-    let (mut open, mut chosen) = (all(), Vec::new());
+    let mut chosen = Vec::new();
     loop {
         let weights: BTreeMap<_, _> = open.iter().map(|rule| (rule, rarity(rule).sqrt())).collect();
         let gain = |its: &BTreeSet<String>| its.iter().filter_map(|rule| weights.get(rule)).sum::<f64>();

@@ -22,6 +22,9 @@ const CANDIDATES: usize = 50;
 const OVERLAPPING: f64 = 0.25;
 const INTERRUPTED: f64 = 0.025;
 
+/// Lower seeds have one action at a time, so that each run of them meets the same rules.
+const FIRST_SEED_AT_ONCE: u64 = 1_000;
+
 /// The builds that upstreams have.
 pub const PUBLIC_BUILDS: [Build; 2] = [8, 9];
 
@@ -118,6 +121,7 @@ struct Generator {
     /// Whether the run begins with upstreams, and nobody publishes `ui`. A published name hides the upstream's for good,
     /// so other runs soon stop fetching.
     is_about_caches: bool,
+    acts_at_once: bool,
     /// The steps that were chosen for their verdict.
     rare: Vec<(Step, Verdict)>,
 }
@@ -136,7 +140,14 @@ impl Generator {
             *weight *= [0, 1, 1, 1, 1, 3].choose(&mut random).unwrap();
         }
         let is_about_caches = random.random_bool(0.35) && kinds.iter().any(|kind| kind.has_upstream());
-        Self { random, kinds, actions, is_about_caches, rare: Vec::new() }
+        Self {
+            random,
+            kinds,
+            actions,
+            is_about_caches,
+            acts_at_once: seed >= FIRST_SEED_AT_ONCE,
+            rare: Vec::new(),
+        }
     }
 
     /// The roles and upstreams with which a run begins.
@@ -163,7 +174,9 @@ impl Generator {
             let chosen =
                 if self.chance(0.25) { self.rarest(candidates) } else { first_accepted(model, candidates) };
             let Some(step) = chosen else { continue };
-            let at_once = if self.chance(INTERRUPTED) {
+            let at_once = if !self.acts_at_once {
+                None
+            } else if self.chance(INTERRUPTED) {
                 self.interruption(model, step)
             } else if self.chance(OVERLAPPING) {
                 self.overlap(model, step)

@@ -12,7 +12,7 @@ mod run;
 mod shrink;
 mod step;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use gossamer_test_stores::Postgres;
@@ -27,14 +27,15 @@ const ACTIONS: usize = 250;
 /// A run also waits for restarts and outages, so this many keep one processor busy.
 const RUNS_PER_PROCESSOR: usize = 2;
 
-/// Between them, these meet every rule. After a change of the model or the generator, the next test names others.
-const USUAL_SEEDS: &[u64] = &[5, 6, 21];
+/// With the files in `found`, these meet every rule. After a change of the model or the generator, the next test names others.
+const USUAL_SEEDS: &[u64] = &[2, 27, 28, 96];
 
 #[test]
-fn the_usual_seeds_meet_every_rule() {
+fn the_short_run_meets_every_rule() {
     let met_by = |seed| coverage::met(&generate::steps(seed, ACTIONS));
-    let missed = &coverage::all() - &USUAL_SEEDS.iter().copied().flat_map(met_by).collect();
-    assert!(missed.is_empty(), "they miss {missed:?}; {}", coverage::choice(met_by));
+    let open = &coverage::all() - &found().iter().flat_map(|file| coverage::met(&read(file))).collect();
+    let missed = &open - &USUAL_SEEDS.iter().copied().flat_map(met_by).collect();
+    assert!(missed.is_empty(), "it misses {missed:?}; {}", coverage::choice(open, met_by));
 }
 
 #[test]
@@ -49,23 +50,25 @@ fn two_cores_with_postgresql_agree_with_the_model() {
     simulate(Storage::Shared);
 }
 
-/// Each file in `found` has the shrunk steps of a fault that is mended.
+/// Each file in `found` has the steps of a fault that is mended, or of rules that few seeds meet.
 #[test]
 fn no_fault_that_the_simulation_has_found_comes_back() {
-    let files = match std::env::var_os("GOSSAMER_REPLAY") {
-        Some(file) => vec![file.into()],
-        None => {
-            let found = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("simulation/found"));
-            found.unwrap().map(|entry| entry.unwrap().path()).collect()
-        }
-    };
+    let files = std::env::var_os("GOSSAMER_REPLAY").map_or_else(found, |file| vec![file.into()]);
     let storage =
         if std::env::var_os("GOSSAMER_SHARED").is_some() { Storage::Shared } else { Storage::Local };
     each(files, storage, |file| {
-        let text = std::fs::read_to_string(&file).unwrap();
-        let steps: Vec<Step> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        (file.file_stem().unwrap().display().to_string(), run::of_steps(&steps, storage))
+        (file.file_stem().unwrap().display().to_string(), run::of_steps(&read(&file), storage))
     });
+}
+
+fn found() -> Vec<PathBuf> {
+    let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("simulation/found"));
+    files.unwrap().map(|entry| entry.unwrap().path()).collect()
+}
+
+fn read(file: &Path) -> Vec<Step> {
+    let text = std::fs::read_to_string(file).unwrap();
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 fn simulate(storage: Storage) {

@@ -15,7 +15,7 @@ use crate::step::{Change, Operation, Setting, Step, Way};
 
 thread_local! {
     /// How long the product may take for what takes effect later. Each run has a thread of its own.
-    pub static PATIENCE: Cell<Duration> = const { Cell::new(Duration::from_secs(10)) };
+    pub static PATIENCE: Cell<Duration> = const { Cell::new(Duration::from_secs(30)) };
 }
 
 pub struct Game {

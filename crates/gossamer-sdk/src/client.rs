@@ -313,7 +313,8 @@ impl RegistryClient {
         Self { condition: Some(IF_EXISTS_HEADER), ..self.clone() }
     }
 
-    /// A client whose write of a snapshot's mark is refused with 409 if the repository has content.
+    /// A client whose write of a snapshot's mark is refused with 409 if the repository has content. It creates
+    /// the repository, also if this client would not.
     pub(crate) fn if_unused(&self) -> Self {
         Self { condition: Some(IF_UNUSED_HEADER), ..self.clone() }
     }

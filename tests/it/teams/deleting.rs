@@ -447,3 +447,24 @@ async fn a_full_quota_refuses_an_upload_before_its_content() {
     assert_eq!(refusal.status(), 403);
     assert!(refusal.text().await.unwrap().contains("quota"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_within_a_team_needs_no_room() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
+    let olga = owner(&mesh, "1MiB");
+    let admin = Person::admin(&mesh);
+    mesh.push("shop/web", "1", &image(1)).await;
+    mesh.push("other/web", "2", &image(2)).await;
+    mesh.put("/artifacts/static/shop/file/manual.pdf", vec![3; 10_000]).await;
+    let used = olga.used();
+    admin.run("team set shop --quota 1KiB");
+
+    olga.run("repo promote shop/web shop/released 1");
+    olga.run("repo promote static/shop static/shop-released manual.pdf");
+    assert_eq!(olga.used(), used);
+    admin.is_refused("repo promote other/web shop/released 2", "quota");
+    olga.run("repo delete shop/web --yes");
+    assert_eq!(olga.used(), used, "shop/released still has it");
+    olga.run("repo delete shop/released --yes");
+    assert!(olga.used() < used - 10_000);
+}

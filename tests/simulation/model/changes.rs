@@ -110,7 +110,16 @@ impl Model {
 
     /// An action that has lost a race, or was interrupted, may have passed its checks in the state `before`.
     pub(super) fn lose(&mut self, action: Action, before: &Self) {
+        if let Step::Look(who, repo, way) = action.step()
+            && let Some((cache, item, build)) = before.fetches(who, repo, way)
+        {
+            self.leave(cache, [Blob::of(cache.0, item, build)]);
+        }
         let Action::Change(_, repo, change) = action else { return };
+        if let Change::Snapshot { .. } = change {
+            // Only a part of it may have been there to delete.
+            self.at_mut(repo).deleted.iter_mut().for_each(|deletion| deletion.is_kept = false);
+        }
         let copied = match change {
             Change::Promote { from, .. } | Change::Snapshot { from } => before.at(repo.beside(from)).blobs(),
             _ if repo.1 == Place::Group => return,
@@ -184,7 +193,7 @@ impl Model {
             self.need(who, &[Right::Update], repo)?;
         }
         let taken = repository.taken.get(&item);
-        refuse_if(taken.is_some_and(|taken| *taken != build), Rule::Taken)?;
+        refuse_if(taken.is_some_and(|taken| *taken != build), Rule::Released)?;
         refuse_if(repo.0 == Kind::Npm && (present.is_some() || taken.is_some()), Rule::NpmOnce)?;
         skip_if(self.is_spared_by_undo(repo, item))?;
         if present.is_none() {

@@ -37,7 +37,7 @@ impl Model {
             self.need(who, &[Right::Update], target)?;
         }
         let is_taken = self.at(target).taken.get(&item).is_some_and(|taken| *taken != artifact.build);
-        refuse_if(is_taken, Rule::Taken)?;
+        refuse_if(is_taken, Rule::Released)?;
         let is_blocked_in_target = if target.0 == Kind::Image {
             self.is_build_blocked(target, artifact.build)
         } else {

@@ -165,7 +165,7 @@ impl Model {
         refuse_if(!artifact.is_fetched && self.would_hide(repo, item), Rule::Hides)?;
         skip_if(!artifact.is_fetched && self.may_replace_served(repo, item))?;
         let is_taken = repository.contradicts(item, artifact.build, artifact.is_fetched);
-        refuse_if(is_taken, Rule::ReleasedSince)?;
+        refuse_if(is_taken, Rule::Released)?;
         let mut blobs = repository.blobs_of(artifact);
         for position in repository.deletions_of_platforms(artifact.build) {
             let deletion = &repository.deleted[position.ok_or(Verdict::Skip)?];

@@ -46,7 +46,8 @@ pub(super) fn has_several_commits(action: Action) -> bool {
         || (repo.0 == Kind::Maven && matches!(change, Change::Publish(..)))
 }
 
-/// The same section: an upload fails if its repository is deleted under it. So does an undo whose name changes, and
+/// The same section: an upload fails if its repository is deleted under it. So does an undo whose name changes, or
+/// the deletion of an image whose tags do. But
 /// an undo or a deletion that another has done succeeds.
 pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -> bool {
     let (Action::Change(_, repo, change), Action::Change(_, its, other_change)) = (action, other) else {
@@ -55,6 +56,7 @@ pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -
     match (change, outcome, other_change) {
         (Change::Publish(..) | Change::Push(_), Outcome::Refused, Change::DeleteRepository) => its == repo,
         (Change::Undo(item), Outcome::Refused, _) => touched(other.step()) == (Some(repo), Some(item)),
+        (Change::DeleteImage { .. }, Outcome::Refused, _) => its == repo,
         (Change::Undo(_), Outcome::Accepted, Change::Undo(_)) => its == repo,
         (_, Outcome::Accepted, _) => its == repo && change.deletes() && other_change.deletes(),
         _ => false,
@@ -73,12 +75,6 @@ pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
         _ => false,
     };
     is_undone && its == repo
-}
-
-/// The same section: whether the repetition of an interrupted action may leave a part of it undone.
-pub(super) fn may_stay_interrupted(model: &Model, action: Action) -> bool {
-    let _ = (model, action);
-    false
 }
 
 /// `operating/deleting.md`: each undo of an overwritten file goes back once more.

@@ -41,7 +41,6 @@ impl Model {
     pub(super) fn judge_interruption(&self, Interruption { held, .. }: Interruption) -> Judgement {
         let step = held.action.step();
         skip_if(self.judge(step) != Verdict::Accept || !self.at_once().can_follow(&[held.action]))?;
-        skip_if(exceptions::may_stay_interrupted(self, held.action))?;
         let mut once = self.at_once();
         once.apply(step);
         // The repetition may take effect too.
@@ -55,7 +54,7 @@ impl Model {
         self.at_once().follow(played, &mut Vec::new(), &mut results);
         for model in results.iter_mut().flatten() {
             // A blob may have arrived after a deletion that comes later in the order.
-            for Played { action, .. } in played.iter().filter(|it| matches!(it.outcome, Outcome::Refused)) {
+            for Played { action, .. } in played.iter().filter(|it| !matches!(it.outcome, Outcome::Accepted)) {
                 model.lose(*action, self);
             }
         }

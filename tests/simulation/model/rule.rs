@@ -17,8 +17,6 @@ words!(Rule {
     MissingPlatform = "a platform is missing",
     ListedPlatform = "an index lists it",
     Released = "a released name keeps its digest",
-    ReleasedSince = "the name belongs to other content",
-    Taken = "the name of a deleted version stays taken",
     NpmOnce = "npm takes each version once",
     OtherMember = "another member has published the name",
     SourceGone = "the name's source has left the group",

@@ -13,6 +13,7 @@ use crate::audit::Requester;
 use crate::model::{Author, Move, StoredManifest, TaggedManifest, Upload, UploadId};
 pub(crate) use crate::model::{ManifestRow, StoredBlob};
 use crate::quota::Usage;
+use crate::quota::teams::TeamNames;
 use crate::retention::Removal;
 use crate::{Condition, Error, Listing, Page};
 
@@ -322,6 +323,8 @@ pub(crate) enum Change {
     },
     ForgetVerdicts(Vec<String>),
     AddDownloads(Vec<Counted>),
+    /// From then on, what these repositories count more than once is known without reading them.
+    CountDuplicates(TeamNames),
 }
 
 /// A parsed manifest to store, with its tags.
@@ -494,6 +497,7 @@ impl Change {
             | Self::RecordEvents(_)
             | Self::PutVerdicts { .. }
             | Self::AddDownloads(_)
+            | Self::CountDuplicates(_)
             | Self::Events(_) => None,
         }
     }
@@ -509,6 +513,7 @@ impl Change {
                     | Self::ListFiles { .. }
                     | Self::Identify { .. }
                     | Self::AddDownloads(_)
+                    | Self::CountDuplicates(_)
                     | Self::RecordEvents(_)
                     | Self::PutVerdicts { .. }
             )
@@ -528,6 +533,7 @@ impl Change {
                 | Self::ListFiles { .. }
                 | Self::Identify { .. }
                 | Self::AddDownloads(_)
+                | Self::CountDuplicates(_)
                 | Self::RecordEvents(_)
                 | Self::PutVerdicts { .. }
                 | Self::Events(

@@ -14,6 +14,7 @@ pub use crate::catalog::resources::{
 };
 pub use crate::catalog::safe_defaults::UNLIMITED_LOG;
 pub use crate::quota::UsageRow;
+use crate::quota::teams::TeamNames;
 pub use crate::quota::teams::{InvalidOwnedNames, OwnedNames, TeamShare, TeamShares};
 use crate::{Error, Registry};
 
@@ -113,12 +114,22 @@ impl Registry {
         let mut duplicates = BTreeMap::new();
         for (team, share) in self.team_shares().all() {
             if is_wanted(team.as_str()) {
-                let names = share.names();
-                let bytes = self.in_turn(&USAGE_TURN, move |catalog| catalog.duplicate_bytes(&names)).await?;
-                duplicates.insert(team.to_string(), bytes);
+                duplicates.insert(team.to_string(), self.duplicate_bytes_of(share.names()).await?);
             }
         }
         Ok(duplicates)
+    }
+
+    async fn duplicate_bytes_of(&self, names: TeamNames) -> Result<u64, Error> {
+        let asked = names.clone();
+        if let Some(kept) = self.query(move |catalog| catalog.kept_duplicate_bytes(&asked)).await? {
+            return Ok(kept);
+        }
+        // Usage must also be known while nothing can be written, as on a full disk.
+        if let Err(error) = self.inner.catalog.apply(Change::CountDuplicates(names.clone())).await {
+            tracing::debug!(%error, "Cannot keep the count of what a team has more than once");
+        }
+        self.in_turn(&USAGE_TURN, move |catalog| catalog.duplicate_bytes(&names)).await
     }
 
     /// The free space on the disk that has the blobs; `None` if they are in a bucket, or the disk does not tell.

@@ -28,7 +28,7 @@ pub(crate) struct Premise {
     /// It holds the marks of a repository that has no content.
     pub(crate) is_unused: bool,
     pub(crate) no_rival: Option<Arc<NoRival>>,
-    /// The marks of the snapshot that it is exist.
+    /// It is a snapshot whose marks still exist.
     pub(crate) is_snapshot: bool,
     /// Unless it exists itself, none of these does.
     pub(crate) absent: Vec<RepositoryName>,
@@ -79,6 +79,7 @@ pub fn rely_on_unused(marks: &RepositoryName, is_so: bool) {
 }
 
 /// The current request's changes in the part fail with [`Error::Rival`](crate::Error::Rival) unless this holds.
+/// It replaces an earlier condition, since each check is followed by its own commit.
 pub fn rely_on_no_rival(part: &RepositoryName, condition: NoRival) {
     update(part, |premise| premise.no_rival = Some(Arc::new(condition)));
 }

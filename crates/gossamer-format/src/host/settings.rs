@@ -154,7 +154,7 @@ impl Shared {
             settings.relisted.append(&mut withdrawn);
         }
         let settings = Settings { frozen: true, offline: false, ..settings };
-        self.store_settings(&self.as_plugin, snapshot, &settings, Precondition::Anything).await
+        self.store_settings(&self.as_plugin.if_exists(), snapshot, &settings, Precondition::Anything).await
     }
 
     pub(super) async fn delete_settings(&self, repository: &Repository) -> Result<()> {

@@ -77,7 +77,7 @@ impl Attempt {
     }
 
     /// Says that the current work fails for a change that has come after its checks.
-    pub(crate) fn lose() {
+    pub fn lose() {
         if let Some(attempt) = Self::current() {
             attempt.0.has_lost.store(true, Ordering::Release);
         }

@@ -145,7 +145,7 @@ pub(crate) async fn put(
     content: Bytes,
 ) -> Result<repomd::Blob, ClientError> {
     let size = content.len() as u64;
-    Ok((context.registry.put_blob(repository.metadata(), content).await?, size))
+    Ok((context.registry.if_exists().put_blob(repository.metadata(), content).await?, size))
 }
 
 /// Compresses the chunks that have changed.

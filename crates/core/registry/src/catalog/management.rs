@@ -36,6 +36,9 @@ pub(crate) trait ManagementCatalog {
     /// The bytes that the team's repositories count more than once between them.
     fn duplicate_bytes(&self, names: &TeamNames) -> Result<u64, Error>;
 
+    /// The same if the catalog keeps that number, and so need not read the repositories.
+    fn kept_duplicate_bytes(&self, names: &TeamNames) -> Result<Option<u64>, Error>;
+
     /// One slice of all repositories, in the order of their names.
     fn usage_rows(&self, after: &str) -> Result<Vec<UsageRow>, Error>;
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gossamer_oci::{Digest, Tag};
 use serde_json::{Value, json};
 
-use super::{Premises, Stated, limit_deletions, rely_on_no_snapshot};
+use super::{Premises, Stated, limit_deletions, rely_on_absent, rely_on_no_snapshot};
 use crate::Error;
 use crate::audit::Requester;
 use crate::immutable::ImmutableRules;
@@ -130,4 +130,39 @@ async fn derived_content_creates_a_part_only_while_its_repository_has_another() 
     assert!(matches!(store_index().await, Err(Error::Deleted(name)) if name == "artifacts/notes/shop"));
     fixture.image("artifacts/notes/shop/files", "a", b"a").await;
     store_index().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_repository_that_has_got_content_does_not_become_a_snapshot() {
+    let fixture = Fixture::new().await;
+    fixture.image("artifacts/notes/a/nested/files", "a", b"a").await;
+    fixture.image("artifacts/notes/b/files", "a", b"a").await;
+    fixture.image("c", "a", b"a").await;
+    fixture.image("d/nested", "a", b"a").await;
+    for (part, is_used) in
+        [("artifacts/notes/a/files", false), ("artifacts/notes/b/files", true), ("c", true), ("d", false)]
+    {
+        let snapshot = part.trim_end_matches("/files");
+        let marks = gossamer_events::snapshot_marks_of_any(&name(part));
+        let stated = Premises::new(Stated { if_unused: true, ..Stated::default() });
+        let marked = request(stated, fixture.try_image(marks.unwrap().as_str(), "begun", b"mark")).await;
+        assert_eq!(matches!(&marked, Err(Error::Used(name)) if name == snapshot), is_used, "{snapshot}");
+        assert_eq!(marked.is_err(), is_used, "{snapshot}");
+    }
+}
+
+#[tokio::test]
+async fn of_two_members_that_take_a_name_at_once_the_second_is_refused() {
+    let fixture = Fixture::new().await;
+    let push = async |repository: &str, other: &str| {
+        let pushing = async {
+            rely_on_absent(&name(repository), vec![name(other)]);
+            fixture.try_image(repository, "1", b"layer").await
+        };
+        request(Premises::default(), pushing).await
+    };
+    push("shop/app", "web/app").await.unwrap();
+    assert!(matches!(push("web/app", "shop/app").await, Err(Error::Rival(_))));
+    fixture.image("web/app", "1", b"layer").await;
+    push("shop/app", "web/app").await.unwrap();
 }

@@ -150,6 +150,10 @@ impl Remote {
             (Err(_), Fallback::Stored) => Ok(None),
             (Err(error), Fallback::Guess) => Err(misses::as_before(error)),
             (Err(error), Fallback::Nothing) => {
+                // The request may only have joined the download that has lost.
+                if error.code() == Code::Conflict && error.status() == 503 {
+                    Attempt::lose();
+                }
                 // Clients try again at once, and have nothing else.
                 flights.forget(&self.key(&flight));
                 Err(error)
@@ -235,7 +239,9 @@ impl Pull<'_> {
         let arriving =
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !self.is_held);
         match (self.store(verified).await, arriving) {
-            (Err(_), _) if self.attempt.as_ref().is_some_and(Attempt::has_lost) => Err(late()),
+            (Err(_), _) if self.attempt.as_ref().is_some_and(Attempt::has_lost) => {
+                Err(late().with_code(Code::Conflict))
+            }
             (Ok(()), _) => Ok((None, if is_refreshed { remote.refresh() } else { Duration::ZERO })),
             // A full disk or a full quota stops only writes.
             (Err(error), Some(arriving))

@@ -26,7 +26,7 @@ const STEPS: [&str; 20] = [
     include_str!("released.sql"),
     include_str!("../ended_teams.sql"),
     include_str!("older_cores.sql"),
-    include_str!("derived.sql"),
+    include_str!("duplicates_and_arrivals.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.

@@ -133,6 +133,9 @@ pub(super) fn apply(
             activity::add_downloads(connection, batch)?;
             Ok(Applied::default())
         }
+        Change::CountDuplicates(names) => {
+            Ok(team_usage::keep_count(connection, names).map(|()| Applied::default())?)
+        }
         Change::Events(change) => events::apply(connection, change),
     }
 }

@@ -59,6 +59,10 @@ impl ManagementCatalog for SqlCatalog {
         self.readers.with(|connection| team_usage::holds(connection, names, content))
     }
 
+    fn kept_duplicate_bytes(&self, names: &TeamNames) -> Result<Option<u64>, Error> {
+        self.readers.with(|connection| team_usage::kept_count(connection, names))
+    }
+
     fn duplicate_bytes(&self, names: &TeamNames) -> Result<u64, Error> {
         self.readers.with(|connection| team_usage::duplicates(connection, names))
     }

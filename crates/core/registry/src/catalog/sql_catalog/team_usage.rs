@@ -1,6 +1,6 @@
 //! What a team stores: the sum of its repositories, less the duplicates, which several of them have.
 //!
-//! The duplicates are counted at a team's first change, and kept up to date from then on. The table says for which names,
+//! The duplicates are counted when they are first needed, and kept up to date from then on. The table says for which names,
 //! so the count stays right while a core has not yet learnt of a change of the teams.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -9,7 +9,7 @@ use gossamer_oci::RepositoryName;
 
 use crate::catalog::column::{parsed, signed, unsigned};
 use crate::catalog::sql::{self, Batch, Connection, Optional, ValueRef, params};
-use crate::quota::teams::{TeamLimit, TeamNames, TeamShares, spellings};
+use crate::quota::teams::{TeamLimit, TeamNames, spellings};
 use crate::quota::{Content, Usage};
 
 /// The ranges of names that one statement sums. SQLite limits the depth of an expression.
@@ -47,28 +47,21 @@ impl Changes {
     }
 
     /// Brings the counts up to date once the change is applied.
-    pub(super) fn record(&self, connection: &Connection, teams: &TeamShares) -> sql::Result<()> {
+    pub(super) fn record(&self, connection: &Connection) -> sql::Result<()> {
         if let Some(repository) = &self.unlisted
             && let Some(names) = counted_names(connection, repository)?
         {
             forget(connection, &names)?;
         }
         let mut changed = BTreeMap::<TeamNames, ByContent<'_>>::new();
-        let mut uncounted = BTreeSet::new();
         for (repository, contents) in &self.bytes {
-            let counted = counted_names(connection, repository)?;
-            let owned = teams.owner(repository.as_str()).map(|share| share.names());
-            uncounted.extend(owned.filter(|owned| Some(owned) != counted.as_ref()));
-            let Some(counted) = counted else { continue };
+            let Some(counted) = counted_names(connection, repository)? else { continue };
             let of_team = changed.entry(counted).or_default();
             for (content, bytes) in contents.iter().filter(|(_, bytes)| **bytes != 0) {
                 of_team.entry(*content).or_default().insert(repository.as_str(), *bytes);
             }
         }
-        for (names, contents) in &changed {
-            update(connection, names, contents)?;
-        }
-        uncounted.iter().try_for_each(|names| store_count(connection, names))
+        changed.iter().try_for_each(|(names, contents)| update(connection, names, contents))
     }
 }
 
@@ -92,10 +85,14 @@ pub(super) fn of(connection: &Connection, team: &TeamLimit) -> sql::Result<Usage
 
 /// The bytes that these repositories count more than once between them.
 pub(super) fn duplicates(connection: &Connection, names: &TeamNames) -> sql::Result<u64> {
-    let Some(start) = names.starts().next() else { return Ok(0) };
+    kept_count(connection, names)?.map_or_else(|| count(connection, names), Ok)
+}
+
+/// None unless the duplicates of exactly these names are being kept up to date.
+pub(super) fn kept_count(connection: &Connection, names: &TeamNames) -> sql::Result<Option<u64>> {
+    let Some(start) = names.starts().next() else { return Ok(Some(0)) };
     let sql = "SELECT bytes FROM duplicates WHERE start = ?1 AND owned = ?2";
-    let stored = connection.query_row(sql, [start, &names.to_string()], |row| unsigned(row, "bytes"));
-    stored.optional()?.map_or_else(|| count(connection, names), Ok)
+    connection.query_row(sql, [start, &names.to_string()], |row| unsigned(row, "bytes")).optional()
 }
 
 /// Whether any of these repositories has the content.
@@ -220,7 +217,11 @@ fn count(connection: &Connection, names: &TeamNames) -> sql::Result<u64> {
     Ok(bytes)
 }
 
-fn store_count(connection: &Connection, names: &TeamNames) -> sql::Result<()> {
+/// Counts the duplicates, unless that was done before.
+pub(super) fn keep_count(connection: &Connection, names: &TeamNames) -> sql::Result<()> {
+    if kept_count(connection, names)?.is_some() {
+        return Ok(());
+    }
     let sql = "SELECT DISTINCT owned FROM duplicates";
     for other in connection.prepare_cached(sql)?.query_map(params![], |row| row.get::<String>("owned"))? {
         let other = TeamNames::from_stored(&other?);

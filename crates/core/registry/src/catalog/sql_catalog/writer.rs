@@ -222,6 +222,11 @@ impl Writer {
         requester: Option<&Requester>,
     ) -> sql::Result<Result<(Applied, Effects), Error>> {
         let mut own = Effects::default();
+        // Before the savepoint, or each change that the quota refuses would count again.
+        let limits = change.grows().map(|repository| self.quotas.of(repository)).unwrap_or_default();
+        for team in limits.into_iter().filter_map(|limit| limit.team) {
+            team_usage::keep_count(&*self.connection, &team.names())?;
+        }
         self.connection.execute("SAVEPOINT change")?;
         match self.apply(change, requester, &mut own) {
             Ok(applied) => {
@@ -265,7 +270,7 @@ impl Writer {
             Some(repository) => self.rules(repository, requester).apply(connection, change, effects)?,
             None => apply(connection, change, effects)?,
         };
-        effects.usage.record(connection, &self.quotas.teams())?;
+        effects.usage.record(connection)?;
         for (before, limit) in used {
             let after = usage(&limit)?;
             limit.quota.check(&before, &after)?;

@@ -117,6 +117,9 @@ fn trim(connection: &Connection, through: Sequence, entries: usize, gaps: &[Gap]
         Ok(true)
     })?;
     collect::forget_contents(connection, &digests)?;
+    // No request in progress is as old as the events that go.
+    let sql = "DELETE FROM arrivals WHERE sequence IN (SELECT sequence FROM arrivals WHERE sequence <= ?1 LIMIT ?2)";
+    connection.prepare_cached(sql)?.execute(params![signed(through.get()), limit(entries)])?;
     let sql = "UPDATE log SET events = events - ?1, bytes = bytes - ?2";
     connection.prepare_cached(sql)?.execute([signed(events), signed(bytes)])?;
     let sql = "INSERT INTO gaps (subscriber, first, last, events, at) VALUES (?1, ?2, ?3, ?4, ?5)";

@@ -76,7 +76,10 @@ async fn the_kept_count_is_right_after_any_changes_of_contents_and_teams() {
         let layer = vec![b'x'; random.random_range(1..4)];
         // Deleting what a repository lacks is refused, which must change nothing.
         match random.random_range(0..10) {
-            0 => own(&fixture, shares.choose(&mut random).unwrap()),
+            0 => {
+                own(&fixture, shares.choose(&mut random).unwrap());
+                fixture.registry.duplicate_bytes(|team| team == "shop").await.unwrap();
+            }
             1 => drop(fixture.registry.delete_repository(&name(repository), author()).await),
             2 => drop(fixture.registry.delete_blob(&name(repository), &Digest::sha256(&layer)).await),
             3 | 4 if !images.is_empty() => {

@@ -12,3 +12,4 @@ CREATE TABLE arrivals (
     request  BIGINT NOT NULL,
     PRIMARY KEY (package, part)
 );
+CREATE INDEX arrivals_by_sequence ON arrivals (sequence);

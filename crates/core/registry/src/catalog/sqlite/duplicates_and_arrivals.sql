@@ -14,3 +14,4 @@ CREATE TABLE arrivals (
     request  INTEGER NOT NULL,
     PRIMARY KEY (package, part)
 ) STRICT, WITHOUT ROWID;
+CREATE INDEX arrivals_by_sequence ON arrivals (sequence);
