@@ -352,5 +352,5 @@ async fn a_promotion_whose_files_vanish_after_the_check_is_no_success() {
         (is_first_page(&calls.last()?) && calls.iter().filter(is_first_page).count() > 1)
             .then(|| StatusCode::NOT_FOUND.into_response())
     };
-    assert_eq!(World::with(emptied, ["a"]).await.copy("promote").await.0, 409);
+    assert_eq!(World::with(emptied, ["a"]).await.copy("promote").await.0, 404, "as it would be afterwards");
 }

@@ -125,13 +125,16 @@ async fn a_teams_quota_counts_its_images_and_its_repositories_of_every_format() 
         fixture.registry.share_among(TeamShares::new([TeamShare { team: name("shop"), owned, quota_bytes }]));
     };
     let owned = ["shop", "shop/web", "artifacts/go/shop/files", "artifacts/go-x/shop/files"];
-    for repository in owned.into_iter().chain(["shops", "artifacts/go", "artifacts/go/shops/files"]) {
-        fixture.image(repository, "v1", b"1").await;
+    let others = ["shops", "artifacts/go", "artifacts/go/shops/files"];
+    for (layer, repository) in (b'1'..).zip(others.into_iter().chain(owned)) {
+        fixture.image(repository, "v1", &[layer]).await;
     }
     let each = fixture.registry.usage_rows(String::new()).await.unwrap()[0].bytes;
 
-    share(Some(5 * each));
-    fixture.image("artifacts/npm/shop/files", "v1", b"1").await;
+    // All images share their config.
+    let config = b"{}".len() as u64;
+    share(Some(5 * each - 4 * config));
+    fixture.image("artifacts/npm/shop/files", "v1", b"8").await;
     let exceeded = |error: Error| matches!(error, Error::QuotaExceeded { what: "bytes", .. });
     let digest = gossamer_oci::Digest::sha256(b"1");
     let from = name("shops");
@@ -144,7 +147,7 @@ async fn a_teams_quota_counts_its_images_and_its_repositories_of_every_format() 
     fixture.registry.delete_repository(&name("shop/web"), author()).await.unwrap();
     fixture.image("shop/api", "v1", b"1").await;
     share(None);
-    fixture.image("shop/more", "v1", b"1").await;
+    fixture.image("shop/more", "v1", b"9").await;
 }
 
 #[tokio::test]

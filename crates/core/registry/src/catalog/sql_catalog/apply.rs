@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use gossamer_oci::RepositoryName;
 use gossamer_oci::files::Package;
+use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
 use super::team_usage;
@@ -87,16 +87,7 @@ pub(super) fn apply(
         }
         Change::Scrubbed { digest, at } => blobs::scrubbed(connection, digest, *at),
         Change::UnlinkBlob { repository, digest, at } => {
-            effects.audit.push(audit::Entry {
-                action: "blob-delete",
-                repository: repository.clone(),
-                digest: Some(*digest),
-                tag: None,
-                file: None,
-                event: None,
-            });
-            effects.losses.contents.push(*digest);
-            blobs::delete(connection, effects, (repository, digest), *at)
+            delete_blob(connection, effects, (repository, digest), *at)
         }
         Change::PutManifest(put) => manifests::put(connection, effects, put),
         Change::DeleteManifest { repository, digest, with_platforms, stamp } => {
@@ -138,6 +129,24 @@ pub(super) fn apply(
         }
         Change::Events(change) => events::apply(connection, change),
     }
+}
+
+fn delete_blob(
+    connection: &Connection,
+    effects: &mut Effects,
+    (repository, digest): (&RepositoryName, &Digest),
+    at: OffsetDateTime,
+) -> Result<Applied, Fault> {
+    effects.audit.push(audit::Entry {
+        action: "blob-delete",
+        repository: repository.clone(),
+        digest: Some(*digest),
+        tag: None,
+        file: None,
+        event: None,
+    });
+    effects.losses.contents.push(*digest);
+    blobs::delete(connection, effects, (repository, digest), at)
 }
 
 /// The row ID of a repository, if it exists.

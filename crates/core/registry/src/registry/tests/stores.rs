@@ -14,11 +14,12 @@ use crate::{Config, Error};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Modules whose tests must pass with all stores.
-const SUITE: [&str; 17] = [
+const SUITE: [&str; 18] = [
     "activity::tests::",
     "blobs::tests::",
     "browse::tests::",
     "catalog::sql_catalog::apply::tests::",
+    "catalog::sql_catalog::team_usage::tests::",
     "collection::tests::",
     "condition::tests::",
     "deferred::tests::",
