@@ -27,7 +27,7 @@ words!(Rule {
     Snapshot = "it is a snapshot",
     NoSnapshot = "it is no snapshot",
     OtherSnapshot = "it is the snapshot of another repository",
-    RuleForSnapshot = "a snapshot keeps all that it has",
+    CleanUpOfSnapshot = "a snapshot keeps all that it has",
     Unpublished = "it is not published here",
     NoImage = "there is no such image",
     NotInSource = "the source has not published it",

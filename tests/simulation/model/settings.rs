@@ -173,7 +173,7 @@ impl Model {
         }
         if let Scope::Repo(repo @ Repo(_, Place::Snapshot)) = scope {
             skip_if(self.at(repo).snapshot_of.is_none() || rule.is_none())?;
-            refuse_if(true, Rule::RuleForSnapshot)?;
+            refuse_if(true, Rule::CleanUpOfSnapshot)?;
         }
         Ok(true)
     }

@@ -8,12 +8,13 @@ use super::source::{Note, SOURCES, notes};
 
 /// What follows `GOSSAMER_` in the variables that are no settings. Gossamer sets them for the programs that it starts, or
 /// tests do.
-const NO_SETTINGS: [&str; 16] = [
+const NO_SETTINGS: [&str; 17] = [
     "ALLOC_DIR",
     "BUILD",
     "CONFINED",
     "CONTAINER",
     "FAILPOINT",
+    "HOLD",
     "FOLLOW_PARENT",
     "GUARD",
     "REGISTRY",
