@@ -240,6 +240,7 @@ async fn a_core_knows_a_plugin_from_the_catalog_until_it_is_removed() {
     mesh.core().kill();
     let catalog = rusqlite::Connection::open(mesh.path("core/registry/catalog.db")).unwrap();
     assert_eq!(catalog.execute("DELETE FROM credentials WHERE key = 'plugin/static'", []).unwrap(), 1);
+    catalog.execute_batch("DROP TABLE duplicates; DROP TABLE arrivals").unwrap(); // of a later step
     catalog.pragma_update(None, "user_version", 21).unwrap(); // before the step that writes them
     drop(catalog);
     restart_without_routes(&mut mesh);

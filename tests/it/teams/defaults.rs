@@ -109,7 +109,8 @@ async fn a_registry_that_lacked_the_switches_gains_no_reader_and_keeps_its_event
     assert!(!admin.run("doctor").contains("event-log-unlimited"));
 
     assert!(mesh.core().stop().success());
-    let downgrade = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('PRAGMA user_version = 20')";
+    let downgrade = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(\
+        'DROP TABLE duplicates; DROP TABLE arrivals; PRAGMA user_version = 20')";
     let mut command = std::process::Command::new(python);
     assert!(
         command

@@ -84,6 +84,7 @@ async fn an_owner_shares_and_guards_the_base_images_of_today_and_tomorrow() {
     admin.run("block add image platform/private:v1 --repo platform/** --reason old");
     mesh.core().kill();
     let catalog = rusqlite::Connection::open(mesh.path("core/registry/catalog.db")).unwrap();
+    catalog.execute_batch("DROP TABLE duplicates; DROP TABLE arrivals").unwrap(); // of a later step
     catalog.pragma_update(None, "user_version", 21).unwrap();
     drop(catalog);
     mesh.start_core();
