@@ -103,7 +103,7 @@ pub enum Setting {
     Reader(Repo, Who, bool),
     PatternReader(Kind, Pattern, Who, bool),
     Upstream(Kind, bool),
-    /// Of [`Setting::AGE_HOURS`], in the repository that can have the upstream.
+    /// The age is [`Setting::AGE_HOURS`], and is set in the repository that can have the upstream.
     MinimumAge(Kind, bool),
     Include(Kind, Place, bool),
     Keep(Scope, Option<Keep>),
