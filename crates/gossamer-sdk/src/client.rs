@@ -573,7 +573,7 @@ impl RegistryClient {
     async fn send(&self, core: NodeId, mut request: Request<Body>) -> Result<Response<Body>, TransportError> {
         let delegation = if self.is_for_user { Delegation::current() } else { Delegation::default() };
         delegation.attach(request.headers_mut());
-        clean_up::mark_without_quota(request.headers_mut());
+        clean_up::mark_write(request.headers_mut());
         if let Some(condition) = self.condition {
             request.headers_mut().insert(condition, HeaderValue::from_static("1"));
         }

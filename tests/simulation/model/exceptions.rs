@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::orders::Outcome;
 use super::repository::{Artifact, Repository};
 use super::{Model, Verdict, quota};
-use crate::generate::touched;
 use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
 use crate::step::{Action, Change, Deleting, Operation, Setting, Step, Way};
 
@@ -28,13 +27,9 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
             let is_cleaned_up = repo.0 != Kind::Image && before.rule_of(repo).is_some();
             (bypasses_format && has_stored_index) || is_cleaned_up
         }
-        // `reference/formats.md`, "Upstreams": Python and plain files are passed on while they are stored.
-        Step::Look(who, repo, way) => {
-            matches!(repo.0, Kind::Pypi | Kind::Static) && before.fetches(who, repo, way).is_some()
-        }
         // `operating/backup.md`: after a restore, each plugin brings itself in line with the registry.
         Step::Operate(operation) => operation == Operation::Restore,
-        Step::Set(..) | Step::Overlap(_) | Step::Interrupt(_) => false,
+        Step::Look(..) | Step::Set(..) | Step::Overlap(_) | Step::Interrupt(_) => false,
     }
 }
 
@@ -46,16 +41,14 @@ pub(super) fn has_several_commits(action: Action) -> bool {
         || (repo.0 == Kind::Maven && matches!(change, Change::Publish(..)))
 }
 
-/// The same section: an upload fails if its repository is deleted under it. So does an undo whose name changes, or
-/// the deletion of an image whose tags do. But
-/// an undo or a deletion that another has done succeeds.
+/// The same section: an upload fails if its repository is deleted under it. So does the deletion of an image whose tags
+/// change. But an undo or a deletion that another has done succeeds.
 pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -> bool {
     let (Action::Change(_, repo, change), Action::Change(_, its, other_change)) = (action, other) else {
         return false;
     };
     match (change, outcome, other_change) {
         (Change::Publish(..) | Change::Push(_), Outcome::Refused, Change::DeleteRepository) => its == repo,
-        (Change::Undo(item), Outcome::Refused, _) => touched(other.step()) == (Some(repo), Some(item)),
         (Change::DeleteImage { .. }, Outcome::Refused, _) => its == repo,
         (Change::Undo(_), Outcome::Accepted, Change::Undo(_)) => its == repo,
         (_, Outcome::Accepted, _) => its == repo && change.deletes() && other_change.deletes(),

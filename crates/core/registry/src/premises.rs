@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use gossamer_keep::rivals::{HEAD_HEADER, NO_RIVAL_HEADER, NoRival, RIVAL_HEADER};
 use gossamer_oci::{Digest, RepositoryName, Tag};
+use time::OffsetDateTime;
 
 use crate::audit::Requester;
 
@@ -34,6 +35,8 @@ pub(crate) struct Premise {
     pub(crate) absent: Vec<RepositoryName>,
     /// The only tags that a deletion may remove or leave incomplete. None if it may do so with any.
     pub(crate) deletable: Option<Arc<BTreeSet<Tag>>>,
+    /// When each of these tags was last deleted or overwritten.
+    pub(crate) last_deleted: Option<Arc<BTreeMap<Tag, OffsetDateTime>>>,
 }
 
 /// The premises that a request states itself.
@@ -99,6 +102,12 @@ pub fn rely_on_absent(repository: &RepositoryName, others: Vec<RepositoryName>) 
 /// would affect other tags than these, and those of earlier calls.
 pub fn limit_deletions(repository: &RepositoryName, tags: impl IntoIterator<Item = Tag>) {
     update(repository, |premise| Arc::make_mut(premise.deletable.get_or_insert_default()).extend(tags));
+}
+
+/// The current request's undo of one of these tags fails with [`Error::Rival`](crate::Error::Rival) once the tag has a
+/// later deletion, which its name then stands for.
+pub(crate) fn rely_on_last_deletions(repository: &RepositoryName, times: BTreeMap<Tag, OffsetDateTime>) {
+    update(repository, |premise| premise.last_deleted = Some(Arc::new(times)));
 }
 
 /// With this, a client states which tags it has seen. An image can have more of them than fit into a URL.

@@ -29,18 +29,24 @@ pub(super) fn router() -> Router<Arc<Shared>> {
 
 async fn name(
     State(host): State<Arc<Shared>>,
-    Json(NameQuery { repository, package, version, file }): Json<NameQuery>,
+    Json(NameQuery { repository, package, version, files }): Json<NameQuery>,
 ) -> Result<Json<NameAnswer>, Failure> {
     // Such a name has neither an upstream nor a group.
     let Ok(repository) = host.repository(&repository) else { return Ok(Json(NameAnswer::default())) };
-    let mut arriving = File::new("", host.spelled(&package), version);
-    if let Some((name, digest)) = file {
-        arriving.name = name;
-        arriving.checksums.insert(digest.algorithm().as_str().to_owned(), digest.hex());
-    }
+    let arriving = |(name, digest): (String, Option<Digest>)| {
+        let mut file = File::new(name, host.spelled(&package), &version);
+        file.checksums.extend(digest.map(|digest| (digest.algorithm().as_str().to_owned(), digest.hex())));
+        file
+    };
+    let files: Vec<_> = files.into_iter().map(arriving).collect();
     let attempt = Attempt::begin();
-    let refusal = attempt.clone().scope(host.refusal_of_copy(&repository, &arriving)).await?;
-    Ok(Json(NameAnswer { refusal, rivals: attempt.repositories() }))
+    let refusal = attempt.clone().scope(host.refusal_of_copy(&repository, &files)).await?;
+    let read = attempt.condition();
+    Ok(Json(NameAnswer {
+        refusal,
+        rivals: Vec::from_iter(read.repositories),
+        reads_same_part: read.request.is_some(),
+    }))
 }
 
 async fn origin(

@@ -11,7 +11,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
 use gossamer_sdk::lifecycle::{Grouping, Item};
-use gossamer_sdk::{Context, Finding, PluginError, RepositoryName, TaskScope};
+use gossamer_sdk::{Attempt, Context, Finding, PluginError, RepositoryName, TaskScope};
 pub use gossamer_settings::{HidingUploads, Selection, Settings};
 use time::OffsetDateTime;
 use tokio::time::timeout;
@@ -52,6 +52,10 @@ pub trait Storage: Send + Sync + 'static {
         part: &'a RepositoryName,
         download: &'a Download,
     ) -> BoxFuture<'a, Result<Option<Row>>>;
+
+    /// Why these files of one package must not arrive without passing the plugin.
+    fn refusal<'a>(&'a self, repository: &'a str, files: &'a [File])
+    -> BoxFuture<'a, Result<Option<String>>>;
 
     /// Whether what a user has typed is another spelling of a version.
     fn is_same_version(&self, typed: &str, version: &str) -> bool;
@@ -135,7 +139,9 @@ impl Proxy {
         let work = async move {
             match wanted {
                 Wanted::Index(lookup) => host.index(&repository, &lookup, "").await?.answer(&head.headers),
-                Wanted::File(download) => host.send_file(&repository, &download, &head).await,
+                Wanted::File(download) => {
+                    Attempt::run(|| host.send_file(&repository, &download, &head)).await
+                }
             }
         };
         let mut work = origin::scope(called_for, work).boxed();

@@ -61,19 +61,20 @@ impl Attempt {
     /// Says that the current checks read the files of these repositories.
     pub fn reads<'a>(repositories: impl IntoIterator<Item = &'a str>) {
         if let Some(attempt) = Self::current() {
-            attempt.condition().repositories.extend(repositories.into_iter().map(str::to_owned));
+            attempt.locked().repositories.extend(repositories.into_iter().map(str::to_owned));
         }
     }
 
     /// Says that the current checks read the other files of the part that is written.
     pub fn reads_same_part() {
         if let Some(attempt) = Self::current() {
-            attempt.condition().request.get_or_insert_with(rand::random);
+            attempt.locked().request.get_or_insert_with(rand::random);
         }
     }
 
-    pub fn repositories(&self) -> Vec<String> {
-        self.condition().repositories.iter().cloned().collect()
+    /// What the checks have relied on so far.
+    pub fn condition(&self) -> NoRival {
+        self.locked().clone()
     }
 
     /// Says that the current work fails for a change that has come after its checks.
@@ -88,13 +89,13 @@ impl Attempt {
         self.0.has_lost.load(Ordering::Acquire)
     }
 
-    fn condition(&self) -> MutexGuard<'_, NoRival> {
+    fn locked(&self) -> MutexGuard<'_, NoRival> {
         self.0.condition.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 pub(super) fn attach(write: &mut HeaderMap) {
-    let condition = Attempt::current().map(|attempt| attempt.condition().to_string());
+    let condition = Attempt::current().map(|attempt| attempt.locked().to_string());
     if let Some(Ok(condition)) = condition.map(HeaderValue::try_from) {
         write.insert(NO_RIVAL_HEADER, condition);
     }

@@ -1,10 +1,12 @@
-//! What a clean-up asks a core, and how a plugin marks its deletions and the writes that need no quota.
+//! What a clean-up asks a core, and how a plugin marks its deletions, and the writes that need no quota or create no repository.
 
 use std::collections::HashMap;
 
 use axum::body::Body;
 use gossamer_keep::Ages;
-use gossamer_keep::calls::{AGES_PATH, AgesPage, CLEAN_UP_HEADER, NO_CONTENT_HEADER, STATUS_PATH, Status};
+use gossamer_keep::calls::{
+    AGES_PATH, AgesPage, CLEAN_UP_HEADER, IF_EXISTS_HEADER, NO_CONTENT_HEADER, STATUS_PATH, Status,
+};
 use gossamer_oci::{Digest, RepositoryName};
 use http::request::Builder;
 use http::{HeaderMap, HeaderValue, Request};
@@ -19,6 +21,7 @@ const ANSWER_BYTES_MAX: usize = 8 << 20;
 tokio::task_local! {
     static STARTED: String;
     static NO_CONTENT: ();
+    static IF_EXISTS: ();
 }
 
 /// `gossamer gc --undo` brings back all that `deleting` deletes, in one step.
@@ -33,9 +36,16 @@ pub fn without_quota<F: Future>(writing: F) -> impl Future<Output = F::Output> {
     NO_CONTENT.scope((), writing)
 }
 
-pub(super) fn mark_without_quota(headers: &mut HeaderMap) {
-    if NO_CONTENT.try_with(|()| ()).is_ok() {
-        headers.insert(NO_CONTENT_HEADER, HeaderValue::from_static("1"));
+/// Every client that `writing` uses is like [`RegistryClient::if_exists`].
+pub(crate) fn if_exists<F: Future>(writing: F) -> impl Future<Output = F::Output> {
+    IF_EXISTS.scope((), writing)
+}
+
+pub(super) fn mark_write(headers: &mut HeaderMap) {
+    for (scope, name) in [(&NO_CONTENT, NO_CONTENT_HEADER), (&IF_EXISTS, IF_EXISTS_HEADER)] {
+        if scope.try_with(|()| ()).is_ok() {
+            headers.insert(name, HeaderValue::from_static("1"));
+        }
     }
 }
 

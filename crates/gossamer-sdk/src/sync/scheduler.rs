@@ -17,6 +17,7 @@ use super::synchroniser::{AnyPlan, AnySynchroniser, erase_plan};
 use super::table::Outcome;
 use super::{LastSync, Progress, Status, Synchroniser, inventory, table};
 use crate::beskar::ApiError;
+use crate::client::clean_up::if_exists;
 use crate::layout::{AnyRepository, Repository};
 use crate::{ClientError, Context, Finding, PluginError};
 
@@ -240,7 +241,8 @@ impl AnyScheduler {
                     replaced.end().await;
                 }
                 let own = running.ended.clone();
-                this.run(&repository, plan, running, begun).await;
+                // A deletion may have been checked just before the sync began.
+                if_exists(this.run(&repository, plan, running, begun)).await;
                 this.all().retain(|_, running| !running.ended.same_channel(&own));
                 drop(ending);
                 this.changed.notify_one();

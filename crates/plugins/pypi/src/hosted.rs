@@ -124,9 +124,8 @@ impl Hosted for Projects {
             }
         }
         if let Some(there) = Place::of(&part) {
-            let named: Vec<_> = files.iter().map(|file| (&file.name, &file.content.digest)).collect();
-            let refusal = spellings::refusal(&self.index, &self.context.registry, &there, &named).await;
-            if let Some(reason) = refusal.map_err(crate::error::ApiError::from)? {
+            let named: Vec<_> = files.iter().map(|file| (&file.name, Some(&file.content.digest))).collect();
+            if let Some(reason) = spellings::refusal(&self.context.registry, &there, &named).await? {
                 return Err(ApiError::Aborted(reason));
             }
         }

@@ -1,42 +1,58 @@
 //! Keeps other content from the name of a file that is only spelt differently.
 
-use gossamer_sdk::{Attempt, Digest, RegistryClient};
-use pep440_rs::Version;
+use gossamer_sdk::files::calls::Query;
+use gossamer_sdk::{Attempt, ClientError, Digest, RegistryClient};
 
 use crate::deleted;
+use crate::file::FILE_TYPE;
 use crate::filename::FileName;
-use crate::index::{Index, IndexError};
 use crate::names::Place;
 
-/// Why one of these files cannot be published, if the project has or had it under another spelling.
+/// Why one of these files cannot be published, if the project has or had it under another spelling. A file without
+/// content stands for what its name has had.
 pub(crate) async fn refusal(
-    index: &Index,
     registry: &RegistryClient,
     place: &Place,
-    files: &[(&FileName, &Digest)],
-) -> Result<Option<String>, IndexError> {
+    files: &[(&FileName, Option<&Digest>)],
+) -> Result<Option<String>, ClientError> {
     Attempt::reads_same_part();
-    let mut known: Vec<(FileName, String)> = Vec::new();
-    for entry in index.files(place).await? {
-        // A published file has only this hash.
-        let sha256 = entry.hashes.first().map(|(_, hex)| hex.clone()).unwrap_or_default();
-        known.extend(entry.filename.parse().ok().map(|name| (name, sha256)));
+    // In this order, a file that is deleted meanwhile is among the one or the other.
+    let stored = stored_files(registry, place).await?;
+    let gone = deleted::files(registry, place.registry()).await?;
+    Ok(files.iter().find_map(|file| conflict(*file, &stored, &gone)))
+}
+
+fn conflict(
+    (name, content): (&FileName, Option<&Digest>),
+    stored: &[(FileName, Digest)],
+    gone: &[(FileName, Digest)],
+) -> Option<String> {
+    if stored.iter().any(|(other, _)| other.as_str() == name.as_str()) {
+        return None;
     }
-    // Reading the records takes as long as the project is large, and few uploads are of a deleted version.
-    let is_wanted = |version: Version| files.iter().any(|(name, _)| name.version == version);
-    if index.deleted_versions(place).await?.iter().any(|text| text.parse().is_ok_and(is_wanted)) {
-        let gone = deleted::files(registry, place.registry()).await?;
-        known.extend(gone.into_iter().map(|(name, digest)| (name, digest.hex())));
-    }
-    for (name, content) in files {
-        let is_other = |(other, sha256): &&(FileName, String)| {
-            name.is_other_spelling_of(other) && *sha256 != content.hex()
-        };
-        if let Some((other, _)) = known.iter().find(is_other) {
-            return Ok(Some(format!(
-                "{name} is another spelling of {other}, which was published with other content; choose a new version"
-            )));
+    let earlier =
+        || gone.iter().find(|(other, _)| other.as_str() == name.as_str()).map(|(_, content)| content);
+    let content = content.or_else(earlier);
+    let mut known = stored.iter().chain(gone);
+    let (other, _) = known.find(|(other, its)| name.is_other_spelling_of(other) && Some(its) != content)?;
+    Some(format!(
+        "{name} is another spelling of {other}, which was published with other content; choose a new version"
+    ))
+}
+
+/// The project's page would lack those that have just been promoted or brought back.
+async fn stored_files(
+    registry: &RegistryClient,
+    place: &Place,
+) -> Result<Vec<(FileName, Digest)>, ClientError> {
+    let (mut stored, mut query) = (Vec::new(), Query::default());
+    loop {
+        let page = registry.as_plugin().list_files(place.registry(), &query).await?;
+        let files = page.files.iter().filter(|file| file.media_type == FILE_TYPE);
+        stored.extend(files.filter_map(|file| Some((file.name.as_str().parse().ok()?, file.digest))));
+        query.after = page.next;
+        if query.after.is_none() {
+            return Ok(stored);
         }
     }
-    Ok(None)
 }

@@ -67,6 +67,7 @@ impl Pypi {
                 let lock = self.publishing.of(place.registry().as_str());
                 let _guard = lock.lock().await;
                 let publishing = Attempt::run(|| async {
+                    self.require_one_spelling(&place, &file.name, &file.content).await?;
                     self.admit(&place, &file.name, &file.content, &through).await?;
                     self.publish(&place, &file).await
                 });
@@ -93,7 +94,6 @@ impl Pypi {
         through: &str,
     ) -> Result<(), ApiError> {
         self.require_unused(place, name, content).await?;
-        self.require_one_spelling(place, name, content).await?;
         let arriving = [upstream::format::arriving(name, &content.digest)];
         let (repository, project) = (place.repository.as_str(), place.project.as_str());
         Ok(self.upstreams.proxy.admit_name(repository, project, &arriving, through).await?)
@@ -112,8 +112,8 @@ impl Pypi {
         name: &FileName,
         content: &Blob,
     ) -> Result<(), ApiError> {
-        let files = [(name, &content.digest)];
-        let refusal = spellings::refusal(&self.index, &self.context.registry, place, &files).await?;
+        let files = [(name, Some(&content.digest))];
+        let refusal = spellings::refusal(&self.context.registry, place, &files).await?;
         refusal.map_or(Ok(()), |reason| Err(ApiError::Invalid(reason)))
     }
 

@@ -149,6 +149,7 @@ impl RpmFile {
         long.or_else(|_| short())
             .ok()
             .or_else(|| self.number(IndexTag::RPMTAG_ARCHIVESIZE))
+            .or_else(|| self.number(IndexTag::RPMTAG_PAYLOADSIZEALT)) // format 6
             .unwrap_or_default()
     }
 }

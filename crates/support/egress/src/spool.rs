@@ -5,14 +5,21 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, stream};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
 /// Bytes that a reader gets at a time.
 const CHUNK_BYTES: u64 = 256 << 10;
+
+/// Checking and storing a large file takes long, and clients give up on silence. So for each of these, one more byte
+/// is kept back, and a reader gets one after each pause.
+const BYTES_PER_RESERVED: u64 = 4 << 20;
+const PAUSE: Duration = Duration::from_secs(5);
 
 /// The writing end. Readers get the last byte only after [`finish`](Self::finish), so that none of them accepts content
 /// that turns out to be wrong. If it is dropped before, they get an error.
@@ -91,13 +98,20 @@ impl Follower {
 
     /// How many bytes can be read at this offset; 0 at the end.
     async fn available(&mut self, at: u64) -> io::Result<u64> {
-        let reached = self
-            .progress
-            .wait_for(|progress| progress.is_whole || progress.written.saturating_sub(1) > at)
-            .await;
-        let Progress { written, is_whole } =
-            *reached.map_err(|_| io::Error::other("the download has failed"))?;
-        Ok(written.saturating_sub(at + u64::from(!is_whole)))
+        match timeout(PAUSE, self.before_reserve(at, |written| 1 + written / BYTES_PER_RESERVED)).await {
+            Ok(available) => available,
+            Err(_) => Ok(self.before_reserve(at, |_| 1).await?.min(1)),
+        }
+    }
+
+    /// Waits for bytes at this offset that are not among the last ones of an unfinished spool.
+    async fn before_reserve(&mut self, at: u64, reserved: fn(u64) -> u64) -> io::Result<u64> {
+        let end = |&Progress { written, is_whole }: &Progress| {
+            if is_whole { written } else { written.saturating_sub(reserved(written)) }
+        };
+        let reached = self.progress.wait_for(|progress| progress.is_whole || end(progress) > at).await;
+        let progress = *reached.map_err(|_| io::Error::other("the download has failed"))?;
+        Ok(end(&progress).saturating_sub(at))
     }
 }
 
@@ -123,5 +137,22 @@ mod tests {
                 assert!(read.next().await.unwrap().is_err());
             }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_reader_of_a_large_file_gets_a_byte_after_each_pause() {
+        let spool = Spool::new(&std::env::temp_dir()).unwrap();
+        let size = 2 * BYTES_PER_RESERVED;
+        spool.write(vec![0; size as usize].into()).await.unwrap();
+        let mut follower = spool.follower();
+        assert_eq!(follower.available(0).await.unwrap(), size - 3);
+        let began = tokio::time::Instant::now();
+        for at in [size - 3, size - 2] {
+            assert_eq!(follower.available(at).await.unwrap(), 1);
+        }
+        assert_eq!(began.elapsed(), 2 * PAUSE);
+        assert!(timeout(10 * PAUSE, follower.available(size - 1)).await.is_err());
+        spool.finish();
+        assert_eq!(follower.available(size - 1).await.unwrap(), 1);
     }
 }

@@ -52,8 +52,8 @@ pub struct NameQuery {
     pub repository: String,
     pub package: String,
     pub version: String,
-    /// The name and the content of its file. None for an undo, which brings back what the repository has had.
-    pub file: Option<(String, Digest)>,
+    /// The names of its files, each with its content. An undo states none, since the repository has had that.
+    pub files: Vec<(String, Option<Digest>)>,
 }
 
 /// The answer to a [`NameQuery`].
@@ -62,6 +62,8 @@ pub struct NameAnswer {
     pub refusal: Option<String>,
     /// The repositories whose files the answer depends on.
     pub rivals: Vec<String>,
+    /// Whether it also depends on the other files of the package in the same part.
+    pub reads_same_part: bool,
 }
 
 /// About a file that was published, imported or copied here.

@@ -9,7 +9,7 @@ use pgp::composed::{Deserializable as _, DetachedSignature, SignedPublicKey};
 use pgp::crypto::hash::HashAlgorithm;
 use pgp::packet::{Packet, PacketParser, SignatureType, SignatureVersion};
 use pgp::ser::Serialize as _;
-use pgp::types::KeyDetails;
+use pgp::types::{KeyDetails, PublicParams, VerifyingKey};
 use time::OffsetDateTime;
 
 pub use pgp::packet::Signature;
@@ -43,6 +43,10 @@ pub enum NotTrusted {
     Stranger,
     #[error("signed with MD5, which can be forged")]
     Weak,
+    #[error(
+        "signed with an algorithm that is not supported, such as ML-DSA; sign with RSA, ECDSA or EdDSA too"
+    )]
+    Unsupported,
     #[error("the signature does not match the content")]
     Wrong,
     /// The signature may be valid.
@@ -124,12 +128,12 @@ impl Keyring {
         }
         for key in &self.0 {
             if names(signature, &key.primary_key) {
-                return signature.verify(&key.primary_key, content).map_err(NotTrusted::of);
+                return verify_with(&key.primary_key, signature, content);
             }
             let subkey = key.public_subkeys.iter().find(|subkey| names(signature, &subkey.key));
             if let Some(subkey) = subkey {
                 subkey.verify_bindings(&key.primary_key).map_err(|_| NotTrusted::Stranger)?;
-                return signature.verify(&subkey.key, content).map_err(NotTrusted::of);
+                return verify_with(&subkey.key, signature, content);
             }
         }
         Err(NotTrusted::Stranger)
@@ -160,6 +164,13 @@ impl Keyring {
         }
         Err(refused)
     }
+}
+
+fn verify_with(key: &impl VerifyingKey, signature: &Signature, content: impl Read) -> Result<(), NotTrusted> {
+    if matches!(key.public_params(), PublicParams::Unknown { .. }) {
+        return Err(NotTrusted::Unsupported);
+    }
+    signature.verify(key, content).map_err(NotTrusted::of)
 }
 
 fn names(signature: &Signature, key: &impl KeyDetails) -> bool {

@@ -39,6 +39,7 @@ pub struct Deleted {
 #[derive(Debug, Default)]
 pub(crate) struct Records {
     pub(crate) manifests: BTreeMap<Digest, ManifestRecord>,
+    /// The latest first.
     pub(crate) tags: Vec<TagRecord>,
 }
 
@@ -100,6 +101,12 @@ impl Records {
             listed.push(manifest.deleted.with_bytes(self.bytes(manifest)));
         }
         listed
+    }
+
+    /// When each tag was last deleted.
+    pub(crate) fn last_times(&self) -> BTreeMap<Tag, OffsetDateTime> {
+        let oldest_first = self.tags.iter().rev();
+        oldest_first.filter_map(|record| Some((record.deleted.tag.clone()?, record.deleted.at))).collect()
     }
 
     fn went_with(&self, subject: Option<Digest>, deleted: &Deleted) -> bool {

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::{Premises, Stated, limit_deletions, rely_on_absent, rely_on_no_snapshot};
 use crate::Error;
 use crate::audit::Requester;
+use crate::deleted::Deleted;
 use crate::immutable::ImmutableRules;
 use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, digest_of, image, name, put};
 
@@ -165,4 +166,26 @@ async fn of_two_members_that_take_a_name_at_once_the_second_is_refused() {
     assert!(matches!(push("web/app", "shop/app").await, Err(Error::Rival(_))));
     fixture.image("web/app", "1", b"layer").await;
     push("shop/app", "web/app").await.unwrap();
+}
+
+#[tokio::test]
+async fn an_undo_does_not_replace_a_file_that_has_come_since_its_list() {
+    let (fixture, part) = (Fixture::new().await, "artifacts/static/a/files");
+    let undo_latest = async |listed: &[Deleted]| {
+        let latest = listed.iter().max_by_key(|it| it.at).unwrap();
+        let references = [vec![(latest.digest, latest.tag.clone())], Vec::new()];
+        fixture.registry.undo(name(part), references, author()).await
+    };
+    let list = async || fixture.registry.deletions(name(part)).await.unwrap().0;
+    let undoing = async {
+        for content in ["first", "second"] {
+            fixture.store_files(part, &["a"], content).await;
+        }
+        let outdated = list().await;
+        fixture.store_files(part, &["a"], "third").await;
+        assert!(matches!(undo_latest(&outdated).await, Err(Error::Rival(_))));
+        undo_latest(&list().await).await.unwrap();
+    };
+    request(Premises::default(), undoing).await;
+    fixture.registry.blob(&name(part), &Digest::sha256(b"second")).await.unwrap();
 }

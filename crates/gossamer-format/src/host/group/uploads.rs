@@ -73,10 +73,15 @@ impl Shared {
     pub(in crate::host) async fn refusal_of_copy(
         self: &Arc<Self>,
         repository: &Repository,
-        file: &File,
+        files: &[File],
     ) -> Result<Option<String>> {
-        let package = file.package.as_str();
+        let Some(package) = files.first().map(|file| file.package.as_str()) else { return Ok(None) };
         as_plugin(async {
+            if let Some(storage) = self.storage()
+                && let Some(refusal) = storage.refusal(repository.as_str(), files).await?
+            {
+                return Ok(Some(refusal));
+            }
             let groups = self.groups_with(repository, package).await?;
             groups.iter().for_each(Group::note_rivals);
             if !self.is_local(repository, package).await? {
@@ -89,7 +94,7 @@ impl Shared {
                     )));
                 }
             }
-            match self.admit_versions(repository, package, std::slice::from_ref(file), &groups).await {
+            match self.admit_versions(repository, package, files, &groups).await {
                 Err(refusal) if refusal.status() == 409 => Ok(Some(refusal.to_string())),
                 admitted => admitted.map(|_| None),
             }

@@ -48,7 +48,9 @@ impl Group {
             let theirs = self.host.own_rows(&other.repository, package).await?;
             for file in files.iter().filter(|file| is_released(file)) {
                 let [own, theirs] = [&own, &theirs].map(|rows| self.released_of(rows, &file.version));
-                let arriving = if file.name.is_empty() && !own.is_empty() { own.clone() } else { vec![file] };
+                // An undo states no content.
+                let arriving =
+                    if file.checksums.is_empty() && !own.is_empty() { own.clone() } else { vec![file] };
                 if arriving.iter().any(|arriving| contradicts(arriving, &theirs, !own.is_empty())) {
                     return Ok(Some(file.clone()));
                 }

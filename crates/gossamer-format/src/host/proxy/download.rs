@@ -31,7 +31,7 @@ const COMPRESSION: u64 = 6;
 const LARGE_INDEX_BYTES: u64 = 20 << 20;
 const SMALL_INDEX_BYTES_MAX: u64 = 32 << 10;
 
-/// A file that a client gets although it is not stored. Its last byte comes once it is verified.
+/// A file that a client gets although it is not stored. Its last byte comes once the fetch has ended well.
 #[derive(Clone)]
 pub(in crate::host) struct Arriving {
     pub(in crate::host) content: Follower,
@@ -146,16 +146,17 @@ impl Remote {
     }
 
     pub(super) async fn verify(&self, file: File, received: Received) -> Result<Verified> {
-        self.verify_pinned(file, received, None).await
+        Ok(self.verify_pinned(file, received, None).await?.0)
     }
 
     /// The core refuses to store other content than a pin has. This also keeps it from a client that follows the download.
+    /// Such clients get their last byte once the caller finishes the spool.
     pub(super) async fn verify_pinned(
         &self,
         mut file: File,
         received: Received,
         pin: Option<Pin>,
-    ) -> Result<Verified> {
+    ) -> Result<(Verified, Spool)> {
         // pypi has always followed such links.
         if file.checksums.is_empty() && self.host.storage().is_none() {
             self.require_secure(&received.url)?;
@@ -185,8 +186,7 @@ impl Remote {
             }
             body.rewind()?;
             let listing = format.verify(&file, &mut body)?.map(NewListing::new).transpose()?;
-            received.spool.finish();
-            Ok(Verified { file, content: Arc::new(body), listing })
+            Ok((Verified { file, content: Arc::new(body), listing }, received.spool))
         });
         verified.await.map_err(unusable)
     }

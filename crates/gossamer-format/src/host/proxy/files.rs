@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use gossamer_egress::Reporter;
+use gossamer_egress::{Reporter, Spool};
 use gossamer_sdk::Code;
 use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::{Attempt, Digest, RepositoryName};
@@ -44,6 +44,13 @@ struct Pull<'a> {
     is_held: bool,
     /// By which the request has found that the name is the upstream's.
     attempt: Option<Attempt>,
+}
+
+/// A file that is yet to be stored.
+struct Fetched {
+    verified: Verified,
+    spool: Spool,
+    arriving: Option<Arriving>,
 }
 
 /// What the upstream calls the stored content of a file that changes.
@@ -234,14 +241,19 @@ impl Pull<'_> {
         if is_listed_index && remote.is_up() && fetched.as_ref().is_err_and(|error| !error.is_miss()) {
             remote.outdate_answers(); // the upstream has probably changed since its listing was fetched
         }
-        let Some((verified, arriving)) = fetched? else { return Ok((None, remote.refresh())) };
+        let Some(Fetched { verified, spool, arriving }) = fetched? else {
+            return Ok((None, remote.refresh()));
+        };
         let is_refreshed = verified.file.may_change(&remote.settings) && self.listed.is_none();
         let arriving =
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !self.is_held);
-        match (self.store(verified).await, arriving) {
-            (Err(_), _) if self.attempt.as_ref().is_some_and(Attempt::has_lost) => {
-                Err(late().with_code(Code::Conflict))
-            }
+        let stored = self.store(verified).await;
+        // The name may have been published meanwhile, so clients that follow the download do not get its end.
+        if stored.is_err() && self.attempt.as_ref().is_some_and(Attempt::has_lost) {
+            return Err(late().with_code(Code::Conflict));
+        }
+        spool.finish();
+        match (stored, arriving) {
             (Ok(()), _) => Ok((None, if is_refreshed { remote.refresh() } else { Duration::ZERO })),
             // A full disk or a full quota stops only writes.
             (Err(error), Some(arriving))
@@ -256,7 +268,7 @@ impl Pull<'_> {
     }
 
     /// None if the upstream still has what is stored.
-    async fn fetch(&self) -> Result<Option<(Verified, Option<Arriving>)>> {
+    async fn fetch(&self) -> Result<Option<Fetched>> {
         let Self { remote, download, .. } = self;
         let (mut file, mut received) = match remote.locate(download, self.listed.clone()).await {
             Err(error) if error.is_miss() && self.stored.is_some() && !download.version.is_empty() => {
@@ -292,26 +304,26 @@ impl Pull<'_> {
         }
         let etag = received.etag.clone().filter(|_| file.may_change(&remote.settings));
         let arriving = received.arriving(Some(received.size()));
-        let verified = self.verify(file, received, pin).await?;
+        let (verified, spool) = self.verify(file, received, pin).await?;
         if let Some(etag) = etag {
             remote.host.scratch.put(&self.etag_key(&verified.file), Etag(etag));
         }
-        Ok(Some((verified, arriving)))
+        Ok(Some(Fetched { verified, spool, arriving }))
     }
 
     /// A file that was served keeps its content, unless the upstream's signed index names another.
-    async fn verify(&self, file: File, received: Received, pin: Option<Pin>) -> Result<Verified> {
+    async fn verify(&self, file: File, received: Received, pin: Option<Pin>) -> Result<(Verified, Spool)> {
         let remote = self.remote;
         if self.listed.is_none() {
             return remote.verify_pinned(file, received, pin).await;
         }
-        let verified = remote.verify(file, received).await?;
+        let (verified, spool) = remote.verify_pinned(file, received, None).await?;
         if let Some(pin) = pin
             && pin.check(&verified.file).is_err()
         {
             remote.unpin(&verified.file.package, pin).await?;
         }
-        Ok(verified)
+        Ok((verified, spool))
     }
 
     /// None if the upstream still has what is stored.
@@ -350,12 +362,11 @@ impl Pull<'_> {
         self.remote.key(&format!("{} {}", file.name, file.checksum("sha256")))
     }
 
-    /// What a client has got as it arrived is recorded in any case, so that `doctor` can tell of a name that hides it.
     async fn put(&self, file: File, expected: Option<Expected>) -> Result<()> {
         let putting = self.remote.put_fetched(vec![(file, expected)]);
         match self.attempt.clone() {
-            Some(attempt) if self.is_held || !self.streams() => attempt.scope(putting).await,
-            Some(_) | None => putting.await,
+            Some(attempt) => attempt.scope(putting).await,
+            None => putting.await,
         }
     }
 

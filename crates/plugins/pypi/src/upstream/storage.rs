@@ -6,7 +6,9 @@ use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
 use gossamer_format::{Download, Error, File, Result};
 use gossamer_sdk::files::calls::released::Selection;
 use gossamer_sdk::files::calls::{FACTS, PACKAGE, VERSION};
-use gossamer_sdk::{Descriptor, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry};
+use gossamer_sdk::{
+    Descriptor, Digest, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry,
+};
 use gossamer_settings::pypi::cache_key;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -14,7 +16,9 @@ use time::OffsetDateTime;
 use super::{CONFIG_TYPE, Document, METADATA, Stored, format, version};
 use crate::error::ApiError;
 use crate::file::{FILE_TYPE, TITLE};
+use crate::filename::FileName;
 use crate::names::Place;
+use crate::spellings;
 
 #[derive(Serialize, Deserialize)]
 struct Facts {
@@ -82,6 +86,25 @@ impl Storage for Stored {
                     time: own.uploaded,
                 })
             }))
+        }
+        .boxed()
+    }
+
+    fn refusal<'a>(
+        &'a self,
+        repository: &'a str,
+        files: &'a [File],
+    ) -> BoxFuture<'a, Result<Option<String>>> {
+        let parse = |file: &File| {
+            let content = format!("sha256:{}", file.checksum("sha256")).parse::<Digest>().ok();
+            Some((file.name.parse::<FileName>().ok()?, content))
+        };
+        let parsed: Vec<_> = files.iter().filter_map(parse).collect();
+        async move {
+            let Some((first, _)) = parsed.first() else { return Ok(None) };
+            let place = place(repository, first.project.as_str())?;
+            let named: Vec<_> = parsed.iter().map(|(name, content)| (name, content.as_ref())).collect();
+            Ok(spellings::refusal(&self.registry, &place, &named).await?)
         }
         .boxed()
     }

@@ -6,7 +6,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::{account_lines, binding, released, safe_defaults};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 20] = [
+const STEPS: [&str; 21] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -27,6 +27,7 @@ const STEPS: [&str; 20] = [
     include_str!("../ended_teams.sql"),
     include_str!("older_cores.sql"),
     include_str!("duplicates_and_arrivals.sql"),
+    include_str!("../deleted_names.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.

@@ -9,7 +9,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::{account_lines, binding, released, safe_defaults, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 23] = [
+const STEPS: [&str; 24] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -33,6 +33,7 @@ const STEPS: [&str; 23] = [
     include_str!("../ended_teams.sql"),
     include_str!("older_cores.sql"),
     include_str!("duplicates_and_arrivals.sql"),
+    include_str!("../deleted_names.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.

@@ -15,14 +15,14 @@ impl Guards {
         &self,
         part: &RepositoryName,
         (package, version): (&str, &str),
-        file: Option<(String, Digest)>,
+        files: Vec<(String, Option<Digest>)>,
     ) -> Result<NameAnswer, Problem> {
         let Some(format) = part.plugin() else { return Ok(NameAnswer::default()) };
         let query = NameQuery {
             repository: owner_key(part).to_owned(),
             package: package.to_owned(),
             version: version.to_owned(),
-            file,
+            files,
         };
         let answer = self.formats.ask(&format, NAME_PATH, json!(query).to_string().into()).await;
         let cause = match answer.map(|answer| serde_json::from_slice(&answer)) {

@@ -94,7 +94,7 @@ pub(super) async fn undo(
             Ok(()) => {
                 let deleted = named.rows.first().map(|row| row.at);
                 answer.warnings.extend(restore_guard(&by, &parts, &repository, deleted).await?);
-                Box::pin(undo_checked(&admin, &parts, &named)).await
+                Box::pin(undo_checked(&admin, (&by, &parts), &named, &names)).await
             }
             Err(refusal) => Err(refusal),
         };
@@ -305,11 +305,32 @@ fn reason(failure: Failure, by: &Principal) -> Result<String, Problem> {
     if problem.status().is_server_error() { Err(problem) } else { Ok(problem.detail().to_owned()) }
 }
 
-async fn undo_checked(admin: &Admin, parts: &Parts, named: &Named) -> Result<u64, Failure> {
-    let undo = || repositories::undo(admin.v2(), parts, &named.stored, named.references());
+/// After another request's change, the names may stand for other content.
+async fn undo_checked(
+    admin: &Admin,
+    (by, parts): (&Principal, &Parts),
+    named: &Named,
+    names: &[String],
+) -> Result<u64, Failure> {
     let repeat = || async {
+        let latest = find_again(admin, (by, parts), named, names).await;
+        let latest = latest.map_err(|problem| Failure::NotYet(problem.detail().to_owned()))?;
+        let named = latest.as_ref().unwrap_or(named);
         repositories::require_undo(admin.v2(), parts, named).await?;
-        undo().await
+        repositories::undo(admin.v2(), parts, &named.stored, named.references()).await
     };
-    repositories::repeat_after_rival(undo().await, repeat).await
+    let first = repositories::undo(admin.v2(), parts, &named.stored, named.references()).await;
+    repositories::repeat_after_rival(first, repeat).await
+}
+
+async fn find_again(
+    admin: &Admin,
+    (by, parts): (&Principal, &Parts),
+    named: &Named,
+    names: &[String],
+) -> Result<Option<Named>, Problem> {
+    let repository = Place::of(&admin.gateway, named.stored.clone()).repository;
+    let found = find(admin, by, parts, &repository, Purpose::Undo).await?;
+    let (selected, _) = select(by, found.all, names).await?;
+    Ok(to_undo(selected, names).into_iter().find(|it| it.stored == named.stored && it.name == named.name))
 }

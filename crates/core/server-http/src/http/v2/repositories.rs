@@ -65,10 +65,9 @@ pub(in crate::http) async fn require_undo(state: V2, parts: &Parts, named: &Name
     for tag in replacing.filter_map(|row| row.tag.as_ref()) {
         call.refuse(call.check(Action::Update, &named.stored, Some(tag)).await).await?;
     }
-    match named.own_release() {
-        Some(release) => hiding::require_no_package_hidden(&call, &named.stored, release, None).await,
-        None => Ok(()),
-    }
+    let Some(release) = named.own_release() else { return Ok(()) };
+    let files = named.latest().into_iter().filter_map(|row| Some((row.file.clone()?, None))).collect();
+    hiding::require_no_package_hidden(&call, &named.stored, release, files).await
 }
 
 /// Returns how many tags and manifests have not come back with the named ones.

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use gossamer_events::{owner_key, snapshot_marks_of_any};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 
-use super::{Effects, apply, repository_id, rivals};
+use super::{Effects, apply, repository_id, rivals, undo};
 use crate::Error;
 use crate::catalog::column::parsed;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection};
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, Change};
+use crate::catalog::{Applied, Change, DeletedChange};
 use crate::immutable::{Harm, ImmutableTags};
 use crate::premises::Premise;
 
@@ -92,6 +92,10 @@ impl Rules<'_> {
             {
                 return Err(Error::Rival(self.repository.to_string()).into());
             }
+        }
+        if let (Some(seen), Change::Deleted(DeletedChange::Undo(undo))) = (&self.premise.last_deleted, change)
+        {
+            undo::require_no_later_deletion(connection, undo, seen)?;
         }
         if self.premise.is_unused
             && let Some((snapshot, _)) = self.repository.as_str().rsplit_once('/')

@@ -2,15 +2,17 @@
 
 mod selection;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag};
+use time::OffsetDateTime;
 
 use self::selection::Wanted;
 use super::blobs::NewLink;
 use super::deletion::Deletion;
 use super::{Effects, blobs, make_repository, manifests};
-use crate::catalog::column::microseconds;
+use crate::catalog::column::{microseconds, parsed};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, Optional, params};
 use crate::catalog::sql_catalog::read;
@@ -65,6 +67,29 @@ pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Und
         }
     }
     Ok(target.applied)
+}
+
+/// Refuses an undo one of whose names was deleted or overwritten once more since these times.
+pub(super) fn require_no_later_deletion(
+    connection: &Connection,
+    undo: &Undo,
+    seen: &BTreeMap<Tag, OffsetDateTime>,
+) -> Result<(), Fault> {
+    let Selection::Named { required, .. } = &undo.selection else { return Ok(()) };
+    let sql = "SELECT digest FROM deleted_tags WHERE repository = ?1 AND name = ?2 AND at > ?3";
+    for (tag, at) in required.iter().filter_map(|(_, tag)| seen.get_key_value(tag.as_ref()?)) {
+        let parameters = params![undo.repository.as_str(), tag.as_str(), microseconds(*at)];
+        let later: Vec<Digest> = connection
+            .prepare_cached(sql)?
+            .query_map(parameters, |row| parsed(row, "digest"))?
+            .collect::<sql::Result<_>>()?;
+        // No list shows a deletion whose tag is back.
+        let present = read::manifest_digest(connection, &undo.repository, &tag.clone().into())?;
+        if later.iter().any(|deleted| present.as_ref().is_none_or(|(present, _)| present != deleted)) {
+            return Err(Error::Rival(tag.to_string()).into());
+        }
+    }
+    Ok(())
 }
 
 impl<'a> Target<'a> {

@@ -19,6 +19,9 @@ const ATTEMPTS_MAX: usize = 16;
 /// A core learns of another's events a moment later.
 const PAUSE: Duration = Duration::from_millis(25);
 
+/// All writes that do not pass the format count as one request, or the files of a restore would keep each other out.
+const BESIDE_FORMAT: u32 = 0;
+
 /// Refuses a name that has another source in a group. Any other is noted as new, so that groups with a cache serve it
 /// only once their owners have agreed.
 pub(super) async fn require_nothing_hidden(
@@ -73,7 +76,7 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
     call: &Call<'_>,
     part: &RepositoryName,
     release: (&str, &str),
-    file: Option<(String, gossamer_oci::Digest)>,
+    files: Vec<(String, Option<gossamer_oci::Digest>)>,
 ) -> Result<(), Failure> {
     let declared = call.state.guard.access().and_then(|access| access.part(part));
     if !declared.is_some_and(|declared| declared.is_immutable()) {
@@ -81,10 +84,11 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
     }
     let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
     let since = call.registry().events_head().borrow().get();
-    let answer = Box::pin(admission.guards().refusal_of_name(part, release, file)).await;
+    let answer = Box::pin(admission.guards().refusal_of_name(part, release, files)).await;
     let answer = answer.map_err(|problem| Failure::NotYet(problem.detail().to_owned()))?;
     let repositories = answer.rivals.into_iter().collect();
-    premises::rely_on_no_rival(part, NoRival { since, request: None, repositories });
+    let request = answer.reads_same_part.then_some(BESIDE_FORMAT);
+    premises::rely_on_no_rival(part, NoRival { since, request, repositories });
     answer.refusal.map_or(Ok(()), |reason| Err(Failure::Conflict(reason)))
 }
 

@@ -37,9 +37,15 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
         if let (Identity { package: Some(release), origin: Origin::Own, .. }, file) =
             Identity::of_manifest(&put.repository, &stored)
         {
-            let file = file.map(|file| (file.name.as_str().to_owned(), file.digest));
-            hiding::require_no_package_hidden(call, &put.repository, (&release.name, &release.version), file)
-                .await?;
+            let file =
+                file.map(|file| (file.name.as_str().to_owned(), Some(file.digest))).unwrap_or_default();
+            hiding::require_no_package_hidden(
+                call,
+                &put.repository,
+                (&release.name, &release.version),
+                vec![file],
+            )
+            .await?;
         }
     }
     for tag in tags {
