@@ -120,6 +120,30 @@ impl Packager {
         rpm.content = std::fs::read(path).unwrap();
         rpm
     }
+
+    /// Gives the package a signature of each packager, as rpm 6 does. Earlier versions of rpmsign keep only one.
+    pub fn sign_by_all(packagers: &[&Self], mut rpm: Rpm) -> Rpm {
+        const MAGIC: u32 = 0x8ead_e801;
+        const OPENPGP: u32 = 278;
+        const STRING_ARRAY: u32 = 8;
+        let offsets =
+            rpm::Package::parse(&mut &rpm.content[..]).unwrap().metadata.get_package_segment_offsets();
+        let [signatures, header, payload] =
+            [offsets.signature_header, offsets.header, offsets.payload].map(|offset| offset as usize);
+        let mut texts = Vec::new();
+        for packager in packagers {
+            let [document, signature] = ["header", "header.asc"].map(|name| packager.home.join(name));
+            std::fs::write(&document, &rpm.content[header..payload]).unwrap();
+            packager.sign_document(&document, &signature);
+            let armoured = std::fs::read_to_string(signature).unwrap();
+            texts.extend(armoured.lines().filter(|line| !line.starts_with(['-', '='])).flat_map(str::bytes));
+            texts.push(0);
+        }
+        let index = [MAGIC, 0, 1, texts.len() as u32, OPENPGP, STRING_ARRAY, 0, packagers.len() as u32];
+        texts.resize(texts.len().next_multiple_of(8), 0);
+        rpm.content.splice(signatures..header, index.into_iter().flat_map(u32::to_be_bytes).chain(texts));
+        rpm
+    }
 }
 
 impl Drop for Packager {

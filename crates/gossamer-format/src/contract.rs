@@ -32,6 +32,10 @@ pub use versions::sort_semver;
 #[doc(hidden)]
 pub use versions::{Order, compare_semver, order_of_sort};
 
+/// Takes the new files of a package, and those that it has or had.
+#[doc(hidden)]
+pub type NameCheck = fn(&[File], &[File]) -> Result<()>;
+
 /// A package format. It has no state: each result depends only on the arguments. The host calls it on threads that may
 /// block, and may repeat a call or reuse its result.
 ///
@@ -188,8 +192,14 @@ pub trait Format: Send + Sync + 'static {
 
     /// Refuses files that must not join those of their package, in an upload or a promotion. The host itself refuses to
     /// change a file. `present` also has the deleted ones, without facts.
-    fn check(&self, _new: &[File], _present: &[File]) -> Result<()> {
-        Ok(())
+    fn check(&self, new: &[File], present: &[File]) -> Result<()> {
+        self.check_names().map_or(Ok(()), |check| check(new, present))
+    }
+
+    /// The part of [`check`](Self::check) that needs no facts, so that it also holds for an undo and a push to `/v2`.
+    #[doc(hidden)]
+    fn check_names(&self) -> Option<NameCheck> {
+        None
     }
 
     /// The versions of a package that clients cannot choose, such as incomplete ones. Retention does not count

@@ -34,6 +34,18 @@ async fn of_several_spellings_at_once_one_is_published() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_undo_brings_back_no_second_spelling() {
+    let mesh = core().await.plugin("pypi").await;
+    publish(&mesh, &Distribution::wheel("demo", "1.0", &[])).await;
+    tool::run(mesh.command().args(["package", "delete", "pypi/team", "demo@1.0", "--forget"]));
+    publish(&mesh, &Distribution::wheel("demo", "1.0.0", &[])).await;
+    let undone = tool::output(mesh.command().args(["repo", "undo", "pypi/team", "demo@1.0"]));
+    let said = String::from_utf8_lossy(&undone.stderr);
+    assert!(!undone.status.success() && said.contains("another spelling of demo-1.0.0"), "{said}");
+    assert_eq!(files(&mesh, "demo").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn neither_uploads_nor_their_undo_leave_a_page_for_each_version() {
     const VERSIONS: usize = 30;
     let mesh = core().await.plugin("pypi").await;

@@ -198,3 +198,19 @@ async fn a_slow_file_is_passed_on_as_it_arrives_and_what_is_gone_is_not_found() 
     upstream.recover();
     assert_eq!(answer.bytes().await.unwrap()[..], [7; 9000]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_download_is_broken_off_if_its_name_is_published_meanwhile() {
+    let mesh = mesh().await;
+    let upstream = Upstream::start();
+    upstream.put("demo/", "<a href=demo-1.0.tar.gz>");
+    upstream.put_reply("demo/demo-1.0.tar.gz", Reply::ok([7; 9000]).stall_after(100));
+    assert_eq!(set_upstream(&mesh, &upstream.url("")).await, StatusCode::NO_CONTENT);
+    let path = format!("{TEAM}simple/demo/demo-1.0.tar.gz");
+    let begun = mesh.get(&path).await;
+    assert_eq!(begun.status(), StatusCode::OK);
+    publish(&mesh, &Distribution::wheel("demo", "2.0", &[])).await;
+    upstream.recover();
+    assert!(begun.bytes().await.is_err());
+    assert_eq!(mesh.get(&path).await.status(), StatusCode::NOT_FOUND);
+}

@@ -56,6 +56,22 @@ async fn a_package_that_was_changed_after_it_was_signed_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_signature_of_several_is_enough() {
+    let homes = tempfile::tempdir().unwrap();
+    let Some(packager) = Packager::find(&homes.path().join("packager")) else { return };
+    let Some(stranger) = Packager::find(&homes.path().join("stranger")) else { return };
+    let mesh = mesh_with(&[]).await;
+    let properties = json!({ "gpg_key": BASE64.encode(packager.public_key()) });
+    ask(&mesh, Method::POST, "", json!({ "properties": properties })).await;
+
+    put(&mesh, &Packager::sign_by_all(&[&stranger, &packager], Rpm::new("last", "1.0"))).await;
+    put(&mesh, &Packager::sign_by_all(&[&packager, &stranger], Rpm::new("first", "1.0"))).await;
+    let rpm = Packager::sign_by_all(&[&stranger, &stranger], Rpm::new("none", "1.0"));
+    let refused = mesh.request(Method::PUT, &format!("{EPEL}/{}", rpm.file())).body(rpm.content);
+    assert!(refused.send().await.unwrap().text().await.unwrap().contains("not the repository's"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn without_its_key_the_plugin_keeps_signed_metadata_and_refuses_uploads() {
     let keys = tempfile::tempdir().unwrap();
     let Some(packager) = Packager::find(&keys.path().join("packager")) else { return };

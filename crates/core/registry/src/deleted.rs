@@ -16,7 +16,7 @@ use crate::catalog::{Change, DeletedChange, Horizon, Selection, Stamp, Undo};
 use crate::clean_up::is_below;
 use crate::collection::LISTED_MAX;
 pub use crate::model::deleted::{Deleted, DeletedBy};
-use crate::{Author, Error, Registry, UndoReport, premises};
+use crate::{Author, Error, Registry, UndoReport};
 
 /// How long deletions are recorded.
 pub(crate) const UNDO_MAX: Duration = Duration::WEEK;
@@ -186,17 +186,13 @@ impl Registry {
         self.query(move |catalog| catalog.with_deletions(&name)).await
     }
 
-    /// What was deleted, and whether older deletions were left out. An undo by the same request relies on this.
+    /// What was deleted, and whether older deletions were left out.
     pub async fn deletions(&self, repository: RepositoryName) -> Result<(Vec<Deleted>, bool), Error> {
-        let name = repository.clone();
         let listing = self.query(move |catalog| {
-            let records = catalog.deletions(&name, RECORDS_MAX)?;
-            let is_partial = records.manifests.len().max(records.tags.len()) == RECORDS_MAX;
-            Ok((records.listed(), is_partial, records.last_times()))
+            let records = catalog.deletions(&repository, RECORDS_MAX)?;
+            Ok((records.listed(), records.manifests.len().max(records.tags.len()) == RECORDS_MAX))
         });
-        let (listed, is_partial, times) = listing.await?;
-        premises::rely_on_last_deletions(&repository, times);
-        Ok((listed, is_partial))
+        listing.await
     }
 
     /// Brings back all that is `required` or nothing, with its platforms and attachments, and what is `optional` and free.

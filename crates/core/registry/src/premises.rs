@@ -9,6 +9,7 @@ use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
 
 use crate::audit::Requester;
+use crate::deleted::Deleted;
 
 /// A client is shown only the first tags of an image.
 pub const TAGS_SEEN_MAX: usize = 1_000;
@@ -104,9 +105,10 @@ pub fn limit_deletions(repository: &RepositoryName, tags: impl IntoIterator<Item
     update(repository, |premise| Arc::make_mut(premise.deletable.get_or_insert_default()).extend(tags));
 }
 
-/// The current request's undo of one of these tags fails with [`Error::Rival`](crate::Error::Rival) once the tag has a
-/// later deletion, which its name then stands for.
-pub(crate) fn rely_on_last_deletions(repository: &RepositoryName, times: BTreeMap<Tag, OffsetDateTime>) {
+/// The current request's undo of one of these fails with [`Error::Rival`](crate::Error::Rival) once its tag has a later
+/// deletion, which the name then stands for.
+pub fn rely_on_last_deletions(repository: &RepositoryName, listed: &[Deleted]) {
+    let times = listed.iter().filter_map(|deleted| Some((deleted.tag.clone()?, deleted.last_at))).collect();
     update(repository, |premise| premise.last_deleted = Some(Arc::new(times)));
 }
 

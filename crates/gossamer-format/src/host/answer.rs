@@ -205,8 +205,11 @@ impl Blob<'_> {
 }
 
 /// A file of the upstream that is not in the registry.
-pub(super) fn arriving(Arriving { content, size }: Arriving) -> Response {
-    let mut response = Body::from_stream(content.into_stream()).into_response();
+pub(super) fn arriving(
+    Arriving { content, size, .. }: Arriving,
+    last_check: impl Future<Output = std::io::Result<()>> + Send + 'static,
+) -> Response {
+    let mut response = Body::from_stream(content.into_checked_stream(last_check)).into_response();
     set(&mut response, header::CONTENT_TYPE, "application/octet-stream");
     set(&mut response, header::CONTENT_LENGTH, &size.map(|size| size.to_string()).unwrap_or_default());
     response

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use gossamer_sdk::files::calls::Query;
-use gossamer_sdk::{Digest, RepositoryName};
+use gossamer_sdk::files::calls::released::Selection;
+use gossamer_sdk::files::calls::{Naming, Query};
+use gossamer_sdk::{Attempt, Digest, RepositoryName};
 
 use super::row::Row;
 use super::store::{Repository, Rows, part, query};
@@ -34,6 +35,40 @@ impl Shared {
     pub(super) async fn is_local(&self, repository: &Repository, package: &str) -> Result<bool> {
         let revision = self.peek(&self.own_part(repository, package)?, self.own_query(package)?).await?;
         Ok(revision != Rows::none().revision)
+    }
+
+    /// Why the format does not let these files, which have not passed it, join those of their package.
+    pub(super) async fn refusal_by_format(
+        &self,
+        repository: &Repository,
+        package: &str,
+        files: &[File],
+    ) -> Result<Option<String>> {
+        if let Some(storage) = self.storage() {
+            return storage.refusal(repository.as_str(), files).await;
+        }
+        let Some(check) = self.format.check_names() else { return Ok(None) };
+        if self.are_taken(repository, files).await? {
+            return Ok(None);
+        }
+        Attempt::reads_same_part();
+        let rows = self.rows_ever(repository, package).await?;
+        let present: Vec<_> =
+            rows.all.iter().map(|row| row.file.clone()).filter(|file| !file.version.is_empty()).collect();
+        let mut new = files.to_vec();
+        new.retain(|file| !file.name.is_empty() && present.iter().all(|other| other.name != file.name));
+        Ok(check(&new, &present).err().map(|conflict| conflict.to_string()))
+    }
+
+    /// Whether deleted files have had these names, and so have kept out what would not agree with them.
+    async fn are_taken(&self, repository: &Repository, files: &[File]) -> Result<bool> {
+        for file in files {
+            let selection = Selection::Key(Naming::Sha256.tag(&file.name));
+            if self.as_plugin.released(repository.content(), selection).await?.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     pub(super) fn has_plain_files(&self) -> bool {

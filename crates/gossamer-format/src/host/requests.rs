@@ -1,5 +1,6 @@
 //! Asks the format what a client's request is about, and passes it to the part that answers.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,9 +16,9 @@ use percent_encoding::percent_decode_str;
 use tracing::warn;
 
 use super::answer::{self, Blob, Rendered};
-use super::group::Group;
+use super::group::{Group, as_plugin};
 use super::origin::{self, CallOrigin};
-use super::proxy::Found;
+use super::proxy::{Arriving, Found};
 use super::row::Row;
 use super::store::Repository;
 use super::{Shared, content, functions, notes};
@@ -195,7 +196,7 @@ impl Shared {
     ) -> Result<Response> {
         let (part, Row { file, digest, time, tag, .. }) = match self.find(repository, download).await? {
             Found::Stored(part, row) => (part, *row),
-            Found::Arriving(arriving) => return Ok(answer::arriving(arriving)),
+            Found::Arriving(arriving) => return Ok(self.pass_on(repository, download, arriving)),
         };
         let is_settled = time.unix_timestamp() < time::OffsetDateTime::now_utc().unix_timestamp();
         let modified = if file.kind == Kind::Mutable {
@@ -221,6 +222,28 @@ impl Shared {
             return blob.answer(head).await;
         }
         answer
+    }
+
+    /// The download is broken off if its name is published before it is stored. A later upload finds the stored file.
+    fn pass_on(
+        self: &Arc<Self>,
+        repository: &Repository,
+        download: &Download,
+        arriving: Arriving,
+    ) -> Response {
+        let (host, repository, download) = (Arc::clone(self), repository.clone(), download.clone());
+        let stored_in = Arc::clone(&arriving.part);
+        let check = async move {
+            let Some(fetched) = stored_in.get() else { return Ok(()) };
+            match host.find(&repository, &download).await.map_err(io::Error::other)? {
+                Found::Stored(part, _) if part == *fetched => Ok(()),
+                Found::Stored(..) | Found::Arriving(_) => {
+                    Err(io::Error::other("the name has another source by now"))
+                }
+            }
+        };
+        // The user's delegation may have expired by then.
+        answer::arriving(arriving, TaskScope::current().run(as_plugin(check)))
     }
 
     async fn find(self: &Arc<Self>, repository: &Repository, download: &Download) -> Result<Found> {

@@ -115,7 +115,7 @@ impl AnyLifecycle {
         let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
         unmatched.retain(|pattern| !selection.is_some_and(|selection| selection.matches(pattern)));
         let mut steps = Vec::new();
-        let mut parts = Vec::new();
+        let [mut promoted, mut complete] = [Vec::new(), Vec::new()];
         let mut attached = Vec::new();
         let mut checked = Checked::with_attachments();
         let mut brought = Brought::default();
@@ -151,10 +151,9 @@ impl AnyLifecycle {
             attached.push(attachments);
             if counts.0 > before.0 {
                 steps.extend(roles.map(|(role, tags)| Step { from, to, role, tags }));
-            }
-            // With nothing to copy, an earlier attempt may have ended before clients saw its files.
-            if counts != before {
-                parts.push(to.clone());
+                promoted.push(to.clone());
+            } else if counts != before {
+                complete.push(to.clone());
             }
         }
         if let Some(pattern) = unmatched.first() {
@@ -177,6 +176,8 @@ impl AnyLifecycle {
         }
         self.carry_out_all(steps, fields, selection).await.inspect_err(note_race)?;
         brought.omissions.add(self.promote_metadata((source, target), fields, false).await?);
+        // With nothing to copy, an earlier attempt may have ended before clients saw its files.
+        let parts = if promoted.is_empty() { complete } else { promoted };
         self.format.settle(target, &parts).await.map(|()| (counts, brought))
     }
 

@@ -520,7 +520,8 @@ impl AnyScheduler {
                 Ok(()) => {}
                 // Its settings have to change first, so whoever asks for the status should know.
                 Err(ApiError::FailedPrecondition(reason)) => {
-                    self.record_end(&repository, Outcome { error: reason, ..Outcome::default() }).await
+                    if_exists(self.record_end(&repository, Outcome { error: reason, ..Outcome::default() }))
+                        .await
                 }
                 Err(error) => warn!(%repository, %error, "Cannot start a sync that is due"),
             }

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use gossamer_format::{
-    About, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Order,
-    Request, Result, Route, Source, Target, Tree, Upload, Upstream, escape,
+    About, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, NameCheck,
+    Order, Request, Result, Route, Source, Target, Tree, Upload, Upstream, escape,
 };
 use serde_json::json;
 use time::OffsetDateTime;
@@ -118,14 +118,21 @@ impl Format for Apt {
     }
 
     /// apt takes a name, version and architecture for one package, whichever suite it is from.
-    fn check(&self, new: &[File], present: &[File]) -> Result<()> {
-        let differs = |new: &File, old: &File| {
-            Place::of(new).zip(Place::of(old)).is_some_and(|(new, old)| new.architecture == old.architecture)
-                && version::compare(&new.version, &old.version).is_eq()
-                && new.checksum("sha256") != old.checksum("sha256")
-        };
-        let other = present.iter().find(|old| new.iter().any(|new| differs(new, old))).map(|old| &old.name);
-        other.map_or(Ok(()), |name| Err(Error::conflict(format!("{name} was published with other content"))))
+    fn check_names(&self) -> Option<NameCheck> {
+        Some(|new, present| {
+            let differs = |new: &File, old: &File| {
+                Place::of(new)
+                    .zip(Place::of(old))
+                    .is_some_and(|(new, old)| new.architecture == old.architecture)
+                    && version::compare(&new.version, &old.version).is_eq()
+                    && new.checksum("sha256") != old.checksum("sha256")
+            };
+            let other =
+                present.iter().find(|old| new.iter().any(|new| differs(new, old))).map(|old| &old.name);
+            other.map_or(Ok(()), |name| {
+                Err(Error::conflict(format!("{name} was published with other content")))
+            })
+        })
     }
 
     fn check_options(&self, options: &BTreeMap<String, String>) -> Result<()> {

@@ -12,8 +12,8 @@ mod upstream;
 use std::fs;
 
 use gossamer_format::{
-    About, Changes, Description, Document, Download, Error, File, Format, Index, Lookup, Request, Result,
-    Route, Search, Source, Target, Upload, Upstream,
+    About, Changes, Description, Document, Download, Error, File, Format, Index, Lookup, NameCheck, Request,
+    Result, Route, Search, Source, Target, Upload, Upstream,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -118,8 +118,10 @@ impl Format for Cargo {
         }])
     }
 
-    fn check(&self, new: &[File], present: &[File]) -> Result<()> {
-        new.iter().try_for_each(|new| present.iter().try_for_each(|old| names::check_distinct(new, old)))
+    fn check_names(&self) -> Option<NameCheck> {
+        Some(|new, present| {
+            new.iter().try_for_each(|new| present.iter().try_for_each(|old| names::check_distinct(new, old)))
+        })
     }
 
     fn edit(&self, edit: &Value, files: &[File]) -> Result<Changes> {

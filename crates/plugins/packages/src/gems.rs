@@ -16,7 +16,7 @@ use std::fs;
 use gossamer_format::multipart::{self, Part};
 use gossamer_format::{
     About, Changes, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Mark,
-    Order, Request, Result, Route, Source, Target, Upload, Upstream,
+    NameCheck, Order, Request, Result, Route, Source, Target, Upload, Upstream,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -116,19 +116,21 @@ impl Format for Gems {
     }
 
     /// Clients take `1.0` and `1.0.0` for the same version, so a lock file could get either.
-    fn check(&self, new: &[File], present: &[File]) -> Result<()> {
-        for File { package, version, .. } in new {
-            let is_respelled = |old: &&File| {
-                old.version != *version && version::rank(&old.version) == version::rank(version)
-            };
-            if let Some(old) = present.iter().find(is_respelled) {
-                return Err(Error::conflict(format!(
-                    "{package} {version} already exists as {}",
-                    old.version
-                )));
+    fn check_names(&self) -> Option<NameCheck> {
+        Some(|new, present| {
+            for File { package, version, .. } in new {
+                let is_respelled = |old: &&File| {
+                    old.version != *version && version::rank(&old.version) == version::rank(version)
+                };
+                if let Some(old) = present.iter().find(is_respelled) {
+                    return Err(Error::conflict(format!(
+                        "{package} {version} already exists as {}",
+                        old.version
+                    )));
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn edit(&self, edit: &Value, files: &[File]) -> Result<Changes> {

@@ -12,8 +12,8 @@ use std::fs;
 
 use gossamer_format::multipart::Part;
 use gossamer_format::{
-    About, Changes, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Request,
-    Result, Route, Source, Target, Upload, Upstream,
+    About, Changes, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, NameCheck,
+    Request, Result, Route, Source, Target, Upload, Upstream,
 };
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -78,6 +78,10 @@ impl Format for Helm {
     fn check(&self, new: &[File], present: &[File]) -> Result<()> {
         names::check_distinct(new, present)?;
         publish::check_provenance(new, present)
+    }
+
+    fn check_names(&self) -> Option<NameCheck> {
+        Some(names::check_distinct)
     }
 
     /// The only edit deletes a version.

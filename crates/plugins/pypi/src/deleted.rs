@@ -74,6 +74,16 @@ pub(crate) async fn refusal(
     )))
 }
 
+/// Whether a deleted file has had this name, and is not forgotten.
+pub(crate) async fn is_taken(
+    registry: &RegistryClient,
+    part: &RepositoryName,
+    name: &FileName,
+) -> Result<bool, ClientError> {
+    let Some(tag) = name.tag() else { return Ok(false) };
+    Ok(!registry.released(part, Selection::Key(tag)).await?.is_empty())
+}
+
 /// The files that a project has had, with their content, in whichever way they were deleted.
 pub(crate) async fn files(
     registry: &RegistryClient,

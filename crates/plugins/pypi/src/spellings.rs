@@ -8,8 +8,8 @@ use crate::file::FILE_TYPE;
 use crate::filename::FileName;
 use crate::names::Place;
 
-/// Why one of these files cannot be published, if the project has or had it under another spelling. A file without
-/// content stands for what its name has had.
+/// Why one of these files cannot be published, if the project has or had it under another spelling. An undo states no
+/// content.
 pub(crate) async fn refusal(
     registry: &RegistryClient,
     place: &Place,
@@ -17,27 +17,18 @@ pub(crate) async fn refusal(
 ) -> Result<Option<String>, ClientError> {
     Attempt::reads_same_part();
     // In this order, a file that is deleted meanwhile is among the one or the other.
-    let stored = stored_files(registry, place).await?;
-    let gone = deleted::files(registry, place.registry()).await?;
-    Ok(files.iter().find_map(|file| conflict(*file, &stored, &gone)))
-}
-
-fn conflict(
-    (name, content): (&FileName, Option<&Digest>),
-    stored: &[(FileName, Digest)],
-    gone: &[(FileName, Digest)],
-) -> Option<String> {
-    if stored.iter().any(|(other, _)| other.as_str() == name.as_str()) {
-        return None;
-    }
-    let earlier =
-        || gone.iter().find(|(other, _)| other.as_str() == name.as_str()).map(|(_, content)| content);
-    let content = content.or_else(earlier);
-    let mut known = stored.iter().chain(gone);
-    let (other, _) = known.find(|(other, its)| name.is_other_spelling_of(other) && Some(its) != content)?;
-    Some(format!(
-        "{name} is another spelling of {other}, which was published with other content; choose a new version"
-    ))
+    let mut known = stored_files(registry, place).await?;
+    known.extend(deleted::files(registry, place.registry()).await?);
+    let conflict = |(name, content): &(&FileName, Option<&Digest>)| {
+        // A name that the project has taken was checked then, or is older than the check.
+        if known.iter().any(|(taken, _)| taken.as_str() == name.as_str()) {
+            return None;
+        }
+        let (other, _) =
+            known.iter().find(|(other, its)| name.is_other_spelling_of(other) && Some(its) != *content)?;
+        Some(format!("{name} is another spelling of {other}, which was published first; use another version"))
+    };
+    Ok(files.iter().find_map(conflict))
 }
 
 /// The project's page would lack those that have just been promoted or brought back.

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::{Stream, stream};
+use futures::future::OptionFuture;
+use futures::{Stream, TryStreamExt as _, stream};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -16,9 +17,7 @@ use tokio::time::timeout;
 /// Bytes that a reader gets at a time.
 const CHUNK_BYTES: u64 = 256 << 10;
 
-/// Checking and storing a large file takes long, and clients give up on silence. So for each of these, one more byte
-/// is kept back, and a reader gets one after each pause.
-const BYTES_PER_RESERVED: u64 = 4 << 20;
+/// Clients give up on silence, so a reader gets one of the [`reserved`] bytes after each pause.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The writing end. Readers get the last byte only after [`finish`](Self::finish), so that none of them accepts content
@@ -86,6 +85,20 @@ impl Follower {
         self.stream_from(0)
     }
 
+    /// The content from its beginning. Once it is complete, its last bytes wait for `check`.
+    pub fn into_checked_stream(
+        self,
+        check: impl Future<Output = io::Result<()>> + Send + 'static,
+    ) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
+        let (progress, mut check, mut read) = (self.progress.clone(), Some(check), 0);
+        self.into_stream().and_then(move |chunk| {
+            read += chunk.len() as u64;
+            // No reader gets that far before the content is complete.
+            let check = check.take_if(|_| read == progress.borrow().written);
+            async move { OptionFuture::from(check).await.transpose().map(|_| chunk) }
+        })
+    }
+
     /// The content from this offset to its end.
     pub fn stream_from(self, offset: u64) -> impl Stream<Item = io::Result<Bytes>> + Send + 'static {
         stream::try_unfold((self, offset), async |(mut follower, at)| {
@@ -98,21 +111,26 @@ impl Follower {
 
     /// How many bytes can be read at this offset; 0 at the end.
     async fn available(&mut self, at: u64) -> io::Result<u64> {
-        match timeout(PAUSE, self.before_reserve(at, |written| 1 + written / BYTES_PER_RESERVED)).await {
+        match timeout(PAUSE, self.before_reserve(at, reserved)).await {
             Ok(available) => available,
             Err(_) => Ok(self.before_reserve(at, |_| 1).await?.min(1)),
         }
     }
 
     /// Waits for bytes at this offset that are not among the last ones of an unfinished spool.
-    async fn before_reserve(&mut self, at: u64, reserved: fn(u64) -> u64) -> io::Result<u64> {
+    async fn before_reserve(&mut self, at: u64, kept_back: fn(u64) -> u64) -> io::Result<u64> {
         let end = |&Progress { written, is_whole }: &Progress| {
-            if is_whole { written } else { written.saturating_sub(reserved(written)) }
+            if is_whole { written } else { written.saturating_sub(kept_back(written)) }
         };
         let reached = self.progress.wait_for(|progress| progress.is_whole || end(progress) > at).await;
         let progress = *reached.map_err(|_| io::Error::other("the download has failed"))?;
         Ok(end(&progress).saturating_sub(at))
     }
+}
+
+/// How many bytes are kept back. A larger file takes longer to check and to store.
+fn reserved(written: u64) -> u64 {
+    1 + written.isqrt() / 64
 }
 
 #[cfg(test)]
@@ -142,7 +160,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_reader_of_a_large_file_gets_a_byte_after_each_pause() {
         let spool = Spool::new(&std::env::temp_dir()).unwrap();
-        let size = 2 * BYTES_PER_RESERVED;
+        let size = 16 << 10;
         spool.write(vec![0; size as usize].into()).await.unwrap();
         let mut follower = spool.follower();
         assert_eq!(follower.available(0).await.unwrap(), size - 3);

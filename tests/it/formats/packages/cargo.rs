@@ -126,6 +126,11 @@ fn own_crates_are_published_built_found_and_yanked(world: &World) {
     let lines =
         |repository: &str| world.get(&format!("/artifacts/cargo/{repository}/{}", index("acme_parser")));
     assert_eq!(lines("frozen"), lines("shop"));
+
+    world.sh("gossamer package delete cargo/shop acme_parser --forget");
+    world.sh(&publish("acme-parser-2.0.0"));
+    world
+        .refuses("gossamer repo undo cargo/shop 'acme*@1.0.0*'", "another spelling of the crate acme-parser");
 }
 
 fn rights_are_checked(world: &World) {

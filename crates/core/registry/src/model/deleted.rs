@@ -21,6 +21,8 @@ pub struct Deleted {
     pub digest: Digest,
     pub tag: Option<Tag>,
     pub at: OffsetDateTime,
+    /// When its tag was last deleted, from this manifest or another.
+    pub last_at: OffsetDateTime,
     pub by: DeletedBy,
     pub principal: String,
     pub file: Option<String>,
@@ -84,12 +86,14 @@ impl Records {
     /// Leaves out what comes back with something else: platforms and attachments.
     pub(crate) fn listed(&self) -> Vec<Deleted> {
         let mut listed = Vec::new();
+        let mut last = BTreeMap::new();
         for TagRecord { deleted, subject, is_manifest_live } in &self.tags {
+            let last_at = *last.entry(&deleted.tag).or_insert(deleted.at);
             let manifest = self.manifests.get(&deleted.digest);
             let subject = subject.or(manifest.and_then(|manifest| manifest.subject));
             let bytes = if *is_manifest_live { Some(0) } else { manifest.and_then(|it| self.bytes(it)) };
             if !self.went_with(subject, deleted) {
-                listed.push(deleted.with_bytes(bytes));
+                listed.push(Deleted { last_at, ..deleted.with_bytes(bytes) });
             }
         }
         let mut others: BTreeMap<_, _> = self.manifests.iter().collect();
@@ -101,12 +105,6 @@ impl Records {
             listed.push(manifest.deleted.with_bytes(self.bytes(manifest)));
         }
         listed
-    }
-
-    /// When each tag was last deleted.
-    pub(crate) fn last_times(&self) -> BTreeMap<Tag, OffsetDateTime> {
-        let oldest_first = self.tags.iter().rev();
-        oldest_first.filter_map(|record| Some((record.deleted.tag.clone()?, record.deleted.at))).collect()
     }
 
     fn went_with(&self, subject: Option<Digest>, deleted: &Deleted) -> bool {

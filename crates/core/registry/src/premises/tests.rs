@@ -169,9 +169,10 @@ async fn of_two_members_that_take_a_name_at_once_the_second_is_refused() {
 }
 
 #[tokio::test]
-async fn an_undo_does_not_replace_a_file_that_has_come_since_its_list() {
+async fn an_undo_is_refused_if_its_file_was_overwritten_again_since_its_list() {
     let (fixture, part) = (Fixture::new().await, "artifacts/static/a/files");
     let undo_latest = async |listed: &[Deleted]| {
+        super::rely_on_last_deletions(&name(part), listed);
         let latest = listed.iter().max_by_key(|it| it.at).unwrap();
         let references = [vec![(latest.digest, latest.tag.clone())], Vec::new()];
         fixture.registry.undo(name(part), references, author()).await

@@ -77,9 +77,7 @@ impl Shared {
     ) -> Result<Option<String>> {
         let Some(package) = files.first().map(|file| file.package.as_str()) else { return Ok(None) };
         as_plugin(async {
-            if let Some(storage) = self.storage()
-                && let Some(refusal) = storage.refusal(repository.as_str(), files).await?
-            {
+            if let Some(refusal) = self.refusal_by_format(repository, package, files).await? {
                 return Ok(Some(refusal));
             }
             let groups = self.groups_with(repository, package).await?;

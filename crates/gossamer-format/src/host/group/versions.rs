@@ -30,7 +30,7 @@ impl Shared {
 
 impl Group {
     /// One of the publisher's new files that gives a version other content than another member has released. A file
-    /// without a name stands for those that the publisher has deleted of its version, unless they are forgotten.
+    /// without content stands for those that the publisher has deleted of its version, unless they are forgotten.
     pub(super) async fn contradicted(
         &self,
         publisher: &Repository,
@@ -48,7 +48,6 @@ impl Group {
             let theirs = self.host.own_rows(&other.repository, package).await?;
             for file in files.iter().filter(|file| is_released(file)) {
                 let [own, theirs] = [&own, &theirs].map(|rows| self.released_of(rows, &file.version));
-                // An undo states no content.
                 let arriving =
                     if file.checksums.is_empty() && !own.is_empty() { own.clone() } else { vec![file] };
                 if arriving.iter().any(|arriving| contradicts(arriving, &theirs, !own.is_empty())) {

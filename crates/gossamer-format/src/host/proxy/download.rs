@@ -3,11 +3,12 @@
 use std::fs;
 use std::io::{Read as _, Seek as _};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use gossamer_egress::{Follower, Spool};
+use gossamer_sdk::RepositoryName;
 use reqwest::{Method, Response, StatusCode, header};
 use time::OffsetDateTime;
 use url::Url;
@@ -31,16 +32,19 @@ const COMPRESSION: u64 = 6;
 const LARGE_INDEX_BYTES: u64 = 20 << 20;
 const SMALL_INDEX_BYTES_MAX: u64 = 32 << 10;
 
-/// A file that a client gets although it is not stored. Its last byte comes once the fetch has ended well.
+/// A file that a client gets although it is not stored. Its last byte comes once it is verified, and storing it has ended.
 #[derive(Clone)]
 pub(in crate::host) struct Arriving {
     pub(in crate::host) content: Follower,
     pub(in crate::host) size: Option<u64>,
+    /// Where it was stored as a file of a version, once it is.
+    pub(in crate::host) part: Arc<OnceLock<RepositoryName>>,
 }
 
 /// The whole body of an answer.
 pub(super) struct Received {
     spool: Spool,
+    part: Arc<OnceLock<RepositoryName>>,
     url: Url,
     is_packed: bool,
     pub(super) etag: Option<String>,
@@ -57,12 +61,16 @@ pub(super) struct Verified {
 impl Received {
     /// For content that the upstream at this URL has sent inside another file.
     pub(super) fn extracted(spool: Spool, url: Url) -> Self {
-        Self { spool, url, is_packed: false, etag: None, last_modified: None }
+        Self { spool, part: Arc::default(), url, is_packed: false, etag: None, last_modified: None }
     }
 
     /// None if the body is not the file.
     pub(super) fn arriving(&self, size: Option<u64>) -> Option<Arriving> {
-        (!self.is_packed).then(|| Arriving { content: self.spool.follower(), size })
+        (!self.is_packed).then(|| Arriving {
+            content: self.spool.follower(),
+            size,
+            part: Arc::clone(&self.part),
+        })
     }
 
     pub(super) fn size(&self) -> u64 {
@@ -110,6 +118,7 @@ impl Remote {
     ) -> Result<Received> {
         let received = Received {
             spool: Spool::new(&self.host.context.directory)?,
+            part: Arc::default(),
             url: answer.url().clone(),
             is_packed: is_packed(&answer)?,
             etag: fetch::etag(&answer),

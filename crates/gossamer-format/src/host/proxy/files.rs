@@ -1,5 +1,6 @@
 //! A request for a file of the upstream: served from the registry, or found, dated, downloaded and stored first.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -44,6 +45,8 @@ struct Pull<'a> {
     is_held: bool,
     /// By which the request has found that the name is the upstream's.
     attempt: Option<Attempt>,
+    /// Whether clients are getting the file as it arrives.
+    is_followed: AtomicBool,
 }
 
 /// A file that is yet to be stored.
@@ -143,8 +146,9 @@ impl Remote {
             async move {
                 let _turn = remote.turn("files", fallback).await;
                 let stored = remote.fetched_file(&download.package, &download.name).await?;
-                let result =
-                    Pull { remote, reporter, download, listed, stored, is_held, attempt }.run().await;
+                let is_followed = AtomicBool::new(false);
+                let pull = Pull { remote, reporter, download, listed, stored, is_held, attempt, is_followed };
+                let result = pull.run().await;
                 if notes_misses {
                     remote.note_presence(&what, was_missing, result.as_ref().err()).await;
                 }
@@ -247,10 +251,16 @@ impl Pull<'_> {
         let is_refreshed = verified.file.may_change(&remote.settings) && self.listed.is_none();
         let arriving =
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !self.is_held);
+        let File { package, version, .. } = verified.file.clone();
         let stored = self.store(verified).await;
-        // The name may have been published meanwhile, so clients that follow the download do not get its end.
         if stored.is_err() && self.attempt.as_ref().is_some_and(Attempt::has_lost) {
             return Err(late().with_code(Code::Conflict));
+        }
+        if let (Ok(()), Some(arriving)) = (&stored, &arriving)
+            && !version.is_empty()
+        {
+            let part = remote.fetched_part(&package)?;
+            arriving.part.get_or_init(|| part);
         }
         spool.finish();
         match (stored, arriving) {
@@ -346,6 +356,7 @@ impl Pull<'_> {
         let is_passed_on = self.streams() && self.stored.is_none() && !self.is_held && is_expected;
         let pass_on = |arriving| {
             if is_passed_on {
+                self.is_followed.store(true, Ordering::Relaxed);
                 self.reporter.report(Ok(Some(arriving)));
             }
         };
@@ -362,11 +373,12 @@ impl Pull<'_> {
         self.remote.key(&format!("{} {}", file.name, file.checksum("sha256")))
     }
 
+    /// A request that follows the download cannot be repeated. It asks for the source of the name again at the end.
     async fn put(&self, file: File, expected: Option<Expected>) -> Result<()> {
         let putting = self.remote.put_fetched(vec![(file, expected)]);
         match self.attempt.clone() {
-            Some(attempt) => attempt.scope(putting).await,
-            None => putting.await,
+            Some(attempt) if !self.is_followed.load(Ordering::Relaxed) => attempt.scope(putting).await,
+            Some(_) | None => putting.await,
         }
     }
 

@@ -18,7 +18,7 @@ use crate::error::ApiError;
 use crate::file::{FILE_TYPE, TITLE};
 use crate::filename::FileName;
 use crate::names::Place;
-use crate::spellings;
+use crate::{deleted, spellings};
 
 #[derive(Serialize, Deserialize)]
 struct Facts {
@@ -103,7 +103,16 @@ impl Storage for Stored {
         async move {
             let Some((first, _)) = parsed.first() else { return Ok(None) };
             let place = place(repository, first.project.as_str())?;
-            let named: Vec<_> = parsed.iter().map(|(name, content)| (name, content.as_ref())).collect();
+            // The names of an undo are mostly still taken, which saves reading the whole project for each.
+            let mut named = Vec::new();
+            for (name, content) in &parsed {
+                if !deleted::is_taken(&self.registry, place.registry(), name).await? {
+                    named.push((name, content.as_ref()));
+                }
+            }
+            if named.is_empty() {
+                return Ok(None);
+            }
             Ok(spellings::refusal(&self.registry, &place, &named).await?)
         }
         .boxed()

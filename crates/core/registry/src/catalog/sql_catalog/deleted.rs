@@ -182,6 +182,7 @@ fn deleted(row: &Row<'_>) -> sql::Result<Deleted> {
         digest: parsed(row, "digest")?,
         tag: None,
         at: time(row, "at")?,
+        last_at: time(row, "at")?,
         by: deleted_by(row)?,
         principal: row.get("principal")?,
         file: None,

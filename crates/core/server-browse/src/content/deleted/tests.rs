@@ -13,6 +13,7 @@ fn row(content: &str, tag: &str, second: i64) -> Deleted {
         digest: Digest::sha256(content.as_bytes()),
         tag: Some(tag.parse().unwrap()),
         at: OffsetDateTime::from_unix_timestamp(second).unwrap(),
+        last_at: OffsetDateTime::from_unix_timestamp(second).unwrap(),
         by: DeletedBy::User,
         principal: "user/ada".to_owned(),
         file: None,

@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::{Extension, Json};
 use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
-use gossamer_registry::Error;
+use gossamer_registry::{Error, premises};
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_browse::content::deleted::{Named, named, to_undo};
@@ -99,9 +99,9 @@ pub(super) async fn undo(
             Err(refusal) => Err(refusal),
         };
         match undone {
-            Ok(missing) => {
+            Ok((named, missing)) => {
                 let taken = named.companions.iter().filter(|row| row.is_taken).count() as u64;
-                restored.extend(references.into_iter().flatten().filter(|_| taken == 0));
+                restored.extend(named.references().into_iter().flatten().filter(|_| taken == 0));
                 answer.restored.extend(named.shown());
                 answer.warnings.extend(
                     (missing > taken).then(|| format!("{} lacks some of its attachments", named.name)),
@@ -305,22 +305,26 @@ fn reason(failure: Failure, by: &Principal) -> Result<String, Problem> {
     if problem.status().is_server_error() { Err(problem) } else { Ok(problem.detail().to_owned()) }
 }
 
-/// After another request's change, the names may stand for other content.
+/// Returns what has come back, which after another request's change may be other content, and how much of it is missing.
 async fn undo_checked(
     admin: &Admin,
     (by, parts): (&Principal, &Parts),
     named: &Named,
     names: &[String],
-) -> Result<u64, Failure> {
+) -> Result<(Named, u64), Failure> {
+    let undo = |named: Named| async move {
+        premises::rely_on_last_deletions(&named.stored, &named.rows);
+        let missing = repositories::undo(admin.v2(), parts, &named.stored, named.references()).await?;
+        Ok((named, missing))
+    };
     let repeat = || async {
         let latest = find_again(admin, (by, parts), named, names).await;
         let latest = latest.map_err(|problem| Failure::NotYet(problem.detail().to_owned()))?;
-        let named = latest.as_ref().unwrap_or(named);
-        repositories::require_undo(admin.v2(), parts, named).await?;
-        repositories::undo(admin.v2(), parts, &named.stored, named.references()).await
+        let named = latest.unwrap_or_else(|| named.clone());
+        repositories::require_undo(admin.v2(), parts, &named).await?;
+        undo(named).await
     };
-    let first = repositories::undo(admin.v2(), parts, &named.stored, named.references()).await;
-    repositories::repeat_after_rival(first, repeat).await
+    repositories::repeat_after_rival(undo(named.clone()).await, repeat).await
 }
 
 async fn find_again(

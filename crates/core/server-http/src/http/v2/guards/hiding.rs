@@ -1,5 +1,6 @@
 //! The guards of a new image or package, which would be served in place of another source.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use gossamer_oci::RepositoryName;
@@ -18,9 +19,6 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// A core learns of another's events a moment later.
 const PAUSE: Duration = Duration::from_millis(25);
-
-/// All writes that do not pass the format count as one request, or the files of a restore would keep each other out.
-const BESIDE_FORMAT: u32 = 0;
 
 /// Refuses a name that has another source in a group. Any other is noted as new, so that groups with a cache serve it
 /// only once their owners have agreed.
@@ -87,7 +85,9 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
     let answer = Box::pin(admission.guards().refusal_of_name(part, release, files)).await;
     let answer = answer.map_err(|problem| Failure::NotYet(problem.detail().to_owned()))?;
     let repositories = answer.rivals.into_iter().collect();
-    let request = answer.reads_same_part.then_some(BESIDE_FORMAT);
+    // One user's pushes count as one request, or the files of an import would keep each other out.
+    let user = BuildHasherDefault::<DefaultHasher>::default().hash_one(call.user().name()) as u32;
+    let request = answer.reads_same_part.then_some(user);
     premises::rely_on_no_rival(part, NoRival { since, request, repositories });
     answer.refusal.map_or(Ok(()), |reason| Err(Failure::Conflict(reason)))
 }
