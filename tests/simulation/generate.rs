@@ -70,7 +70,14 @@ const ACTIONS: &[(u32, Draw)] = &[
     (6, Generator::immutable_by_pattern),
     (5, |it, repo| it.set(|it| Setting::Upstream(repo.0, it.chance(0.8))).filter(|_| repo.0.has_upstream())),
     (6, Generator::minimum_age),
+    (3, |it, repo| {
+        it.set(|it| Setting::Reserve(repo.0, it.item(repo).0, it.chance(0.4))).filter(|_| repo.0.has_groups())
+    }),
     (10, Generator::include),
+    (5, |it, repo| {
+        it.set(|it| Setting::UploadTo(repo.0, it.maybe(0.85, |_| repo.1))).filter(|_| repo.0.can_include())
+    }),
+    (40, Generator::in_follower),
     (4, |it, repo| {
         it.set(|it| Setting::Relist(repo.0, it.item(repo), it.chance(0.8))).filter(|_| repo.0.has_groups())
     }),
@@ -89,7 +96,7 @@ const ACTIONS: &[(u32, Draw)] = &[
     (1, |it, _| Some(Step::Operate(Operation::RestartCore { is_killed: it.chance(0.5) }))),
     (2, |_, repo| (repo.0 != Kind::Image).then_some(Step::Operate(Operation::RestartPlugin(repo.0)))),
     (25, Generator::offer),
-    (3, |it, repo| repo.0.has_upstream().then(|| Step::Operate(Operation::Outage(it.chance(0.15))))),
+    (3, |it, _| Some(Step::Operate(Operation::Outage(it.chance(0.15))))),
     (8, |it, _| Some(Step::Operate(Operation::Subscriber { is_late: it.chance(0.3) }))),
 ];
 
@@ -261,6 +268,23 @@ impl Generator {
         kind.has_groups().then(|| self.set(|it| Setting::MinimumAge(kind, it.chance(0.6))))?
     }
 
+    fn in_follower(&mut self, Repo(kind, _): Repo) -> Option<Step> {
+        if !kind.has_follower() {
+            return None;
+        }
+        let follower = Repo(kind, Place::Follower);
+        let item = self.item(follower);
+        match (self.random.random_range(0..20), kind) {
+            (0..2, _) => self.set(|it| Setting::Follow(kind, it.chance(0.9))),
+            (2, _) => {
+                self.change(follower, |it| it.one(&[Change::DeleteRepository, Change::Publish(item, 0)]))
+            }
+            (3..6, _) => Some(self.offer_of(kind, item)),
+            (_, Kind::Yum) => self.change(follower, |_| Change::Sync),
+            (_, _) => Some(Step::Look(Who::Admin, follower, Way::File(item))),
+        }
+    }
+
     fn promote(&mut self, repo: Repo) -> Option<Step> {
         let from = self.one(&repo.0.places());
         self.change(repo, |it| Change::Promote { from, item: it.item(repo), is_forced: it.chance(0.5) })
@@ -274,13 +298,18 @@ impl Generator {
     fn keep(&mut self, repo: Repo) -> Option<Step> {
         let scope = self.scope(repo);
         let has_older_than = self.chance(0.35);
+        // A team's rule is for packages too, whose uses the model does not know.
+        let has_unused_for = repo.0 == Kind::Image && !matches!(scope, Scope::Team(_)) && self.chance(0.35);
         let has_untagged_for = repo.0 == Kind::Image && self.chance(0.5);
-        let versions =
-            self.maybe(if has_older_than || has_untagged_for { 0.5 } else { 1.0 }, |it| it.one(&[1, 1, 2]));
+        let versions = self
+            .maybe(if has_older_than || has_untagged_for || has_unused_for { 0.5 } else { 1.0 }, |it| {
+                it.one(&[1, 1, 2])
+            });
         let rule = Keep {
             versions,
             has_older_than,
             has_untagged_for,
+            has_unused_for,
             protect: self.maybe(0.2, |it| it.one(Version::ALL)),
             is_only_fetched: repo.0.has_upstream() && self.chance(0.15),
         };
@@ -300,8 +329,13 @@ impl Generator {
     }
 
     fn offer(&mut self, repo: Repo) -> Option<Step> {
+        let item = self.item(repo);
+        repo.0.has_upstream().then(|| self.offer_of(repo.0, item))
+    }
+
+    fn offer_of(&mut self, kind: Kind, item: Item) -> Step {
         let build = self.maybe(0.7, |it| PUBLIC_BUILDS[usize::from(it.chance(0.15))]);
-        repo.0.has_upstream().then_some(Step::Operate(Operation::Offer(repo.0, self.item(repo), build)))
+        Step::Operate(Operation::Offer(kind, item, build))
     }
 
     fn change(&mut self, repo: Repo, change: impl FnOnce(&mut Self) -> Change) -> Option<Step> {
@@ -368,6 +402,10 @@ fn last_looks(model: &Model) -> Vec<Step> {
             looks.extend(Who::ALL.iter().map(|who| Step::Look(*who, repo, way)));
         }
     }
+    for kind in model.kinds.iter().copied().filter(|kind| kind.has_follower()) {
+        let follower = Repo(kind, Place::Follower);
+        looks.extend(kind.items().into_iter().map(|item| Step::Look(Who::Admin, follower, Way::File(item))));
+    }
     looks.retain(
         |look| !matches!(look, Step::Look(who, repo, way) if model.fetches(*who, *repo, *way).is_some()),
     );
@@ -378,7 +416,7 @@ fn last_looks(model: &Model) -> Vec<Step> {
 /// The ways to an item.
 fn ways(repo: Repo, item: Item) -> Vec<Way> {
     let mut ways = vec![Way::File(item), Way::Index(item.0)];
-    if repo.1 != Place::Group {
+    if ![Place::Group, Place::Follower].contains(&repo.1) {
         ways.extend([
             Way::Manifest(item),
             Way::Attachments(item),
@@ -426,10 +464,17 @@ pub fn touched(step: Step) -> (Option<Repo>, Option<Item>) {
             (Some(pattern.example(Kind::Image)), Some(tag))
         }
         Step::Set(_, Setting::PatternReader(kind, pattern, ..)) => (Some(pattern.example(kind)), None),
-        Step::Set(_, Setting::Include(kind, ..)) => (Some(Repo(kind, Place::Group)), None),
-        Step::Set(_, Setting::Upstream(kind, _) | Setting::MinimumAge(kind, _)) => {
-            (Some(Repo(kind, Place::Shop)), None)
+        Step::Set(_, Setting::Follow(kind, _)) => (Some(Repo(kind, Place::Follower)), None),
+        Step::Operate(Operation::Offer(kind, item, _)) if kind.has_follower() => {
+            (Some(Repo(kind, Place::Follower)), Some(item))
         }
+        Step::Set(_, Setting::Include(kind, ..) | Setting::UploadTo(kind, _)) => {
+            (Some(Repo(kind, Place::Group)), None)
+        }
+        Step::Set(
+            _,
+            Setting::Upstream(kind, _) | Setting::MinimumAge(kind, _) | Setting::Reserve(kind, ..),
+        ) => (Some(Repo(kind, Place::Shop)), None),
         Step::Operate(Operation::Offer(kind, item, _)) | Step::Set(_, Setting::Relist(kind, item, _)) => {
             (Some(Repo(kind, Place::Shop)), Some(item))
         }

@@ -9,6 +9,7 @@ mod copies;
 mod deleting;
 mod dry;
 pub mod exceptions;
+mod followers;
 mod images;
 mod operations;
 pub mod orders;
@@ -27,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use self::repository::Repository;
 pub use self::rule::Rule;
 use self::settings::Settings;
-use crate::names::{Build, Item, Kind, Package, Place, Repo, Team, Who};
+use crate::names::{Build, Item, Kind, Package, Place, Repo, Team};
 use crate::step::Step;
 
 #[derive(Clone, Debug)]
@@ -36,6 +37,7 @@ pub struct Model {
     now: Time,
     settings: Settings,
     repositories: BTreeMap<Repo, Repository>,
+    copies: followers::Copies,
     upstream: Upstream,
     /// The member from which a group has served a package.
     served_from: BTreeMap<(Kind, Package), Place>,
@@ -48,6 +50,9 @@ pub struct Model {
     /// When the whole registry was last restored.
     restored: Option<Time>,
     backup: Option<(Settings, BTreeMap<Repo, Repository>)>,
+    copies_in_backup: followers::Copies,
+    /// Another core learns of a pull only later.
+    pub has_two_cores: bool,
     /// The bytes that the product has last reported, which were found to agree with the model. None among actions at once.
     pub usage: Option<BTreeMap<Team, u64>>,
 }
@@ -90,6 +95,7 @@ impl Model {
             now: Time::default(),
             settings: Settings::default(),
             repositories: repos.map(|repo| (repo, Repository::new(repo.0))).collect(),
+            copies: BTreeMap::new(),
             upstream: Upstream::default(),
             served_from: BTreeMap::new(),
             has_lost_image_member: false,
@@ -98,13 +104,15 @@ impl Model {
             exported: None,
             restored: None,
             backup: None,
+            copies_in_backup: BTreeMap::new(),
+            has_two_cores: false,
             usage: Some(BTreeMap::new()),
         }
     }
 
     pub fn judge(&self, step: Step) -> Verdict {
         let judgement = match step {
-            Step::Change(Who::Robot, ..) | Step::Set(Who::Robot, _) => Err(Verdict::Skip),
+            _ if let Some(kind) = step.in_follower() => self.judge_in_follower(kind, step),
             Step::Change(who, repo, change) => self.judge_change(who, repo, change),
             Step::Set(who, setting) => self.judge_setting(who, setting),
             Step::Operate(operation) => self.judge_operation(operation),
@@ -122,6 +130,10 @@ impl Model {
 
     pub fn apply(&mut self, step: Step) {
         self.now.step += 1;
+        if let Some(kind) = step.in_follower() {
+            return self.apply_in_follower(kind, step);
+        }
+        let step = self.in_member(step);
         let members = self.settings.members.clone();
         self.record_before(step);
         match step {

@@ -37,7 +37,7 @@ words!(Who {
     Bob = "bob",
     Eve = "eve",
     Visitor = "anonymous",
-    /// Has a token of the team `web`, and only reads. Among readers, it stands for its whole team.
+    /// Has a token of the team `web`, in which it is a developer. Among readers, it stands for its whole team.
     Robot = "team/web",
 });
 
@@ -67,6 +67,8 @@ words!(
         Snapshot = "shop-snap",
         Web = "web",
         Group = "web-all",
+        /// A cache of images, or a mirror of RPMs. It is not among the repositories that users fill.
+        Follower = "public/os",
     }
 );
 
@@ -103,7 +105,7 @@ impl Kind {
         let lacking = if self.can_include() { None } else { Some(Place::Group) };
         let is_flat = matches!(self, Self::Npm | Self::Maven);
         let exists = |place: &Place| Some(*place) != lacking && !(is_flat && *place == Place::Nested);
-        Place::ALL.iter().copied().filter(exists).collect()
+        Place::ALL.iter().copied().filter(exists).filter(|place| *place != Place::Follower).collect()
     }
 
     pub fn repos(self) -> Vec<Repo> {
@@ -144,6 +146,10 @@ impl Kind {
         self.has_groups() || self == Self::Static
     }
 
+    pub fn has_follower(self) -> bool {
+        matches!(self, Self::Image | Self::Yum)
+    }
+
     pub fn has_blocks(self) -> bool {
         self.can_include() || self == Self::Yum
     }
@@ -175,6 +181,9 @@ impl Package {
 impl Item {
     /// For the blobs of images, which do not depend on their names.
     pub const ANY: Self = Self(Package::Lib, Version::V1);
+
+    /// An advisory calls this package malware, so a guard against that has the effect of its block.
+    pub const MALWARE: Self = Self(Package::Ui, Version::V3);
 }
 
 impl Repo {
@@ -202,6 +211,7 @@ impl fmt::Display for Repo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self(Kind::Image, Place::Nested) => f.write_str("shop/app/base"),
+            Self(Kind::Image, Place::Follower) => f.write_str("hub/base"),
             Self(Kind::Image, Place::Prod) => f.write_str("shop/prod"),
             Self(Kind::Image, Place::Snapshot) => f.write_str("shop/snap"),
             Self(Kind::Image, place) => write!(f, "{place}/app"),

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use crate::generate::touched;
 use crate::model::{Model, Verdict, exceptions};
-use crate::names::{Kind, Repo, Who};
+use crate::names::{Kind, Place, Repo, Who};
 use crate::possible::Possible;
 use crate::product::{Answer, Product, Storage};
-use crate::step::{Change, Operation, Setting, Step, Way};
+use crate::step::{Change, Operation, Setting, Step, Way, kinds_of};
 
 thread_local! {
     /// How long the product may take for what takes effect later. Each run has a thread of its own.
@@ -34,9 +34,15 @@ pub struct Fault {
 }
 
 impl Game {
-    pub async fn start(kinds: &[Kind], storage: Storage) -> Self {
-        let possible = Possible::new(Model::new(kinds));
-        Self { possible, product: Product::start(kinds, storage).await, holds: 0 }
+    /// It starts only the plugins that the steps need.
+    pub async fn start(steps: &[Step], storage: Storage) -> Self {
+        let mut model = Model::new(&kinds_of(steps));
+        model.has_two_cores = storage == Storage::Shared;
+        let mut product = Product::start(&model.kinds, storage).await;
+        if steps.iter().flat_map(|step| step.parts()).any(Step::is_against_malware) {
+            product.start_advisories().await;
+        }
+        Self { possible: Possible::new(model), product, holds: 0 }
     }
 
     pub fn model(&self) -> &Model {
@@ -48,7 +54,7 @@ impl Game {
         if self.model().judge(step) == Verdict::Skip {
             return Ok(false);
         }
-        self.product.choose_core(step);
+        self.product.choose_address(step);
         let is_later = exceptions::takes_effect_later(self.model(), step);
         let has_changed = match step {
             Step::Overlap(overlap) => return self.overlap(overlap).await.map(|()| true),
@@ -70,7 +76,7 @@ impl Game {
         }
         self.catch_up(step).await?;
         if is_later {
-            self.until_agreed(&looks_at_indexes(self.model(), step))
+            self.until_agreed(&looks_at_indexes(self.model(), self.model().in_member(step)))
                 .await
                 .map_err(broken("indexes follow"))?;
         } else {
@@ -82,7 +88,7 @@ impl Game {
     /// Returns whether the product has accepted the step.
     async fn act(&mut self, step: Step) -> Result<bool, Fault> {
         let is_certain = self.model().judge(step) == Verdict::Accept;
-        let before = if is_certain { None } else { Some(self.traces(step).await) };
+        let before = if is_certain { None } else { Some(self.traces(self.model().in_member(step)).await) };
         let answer = self.product.act(self.possible.first(), step).await;
         let answer = answer.map_err(broken("previews and subscribers are right"))?;
         let compared = self.possible.keep(|model| compare_answer(model.judge(step), &answer));
@@ -94,7 +100,7 @@ impl Game {
             return Ok(true);
         }
         self.possible.each(|model| model.refuse(step));
-        let after = self.traces(step).await;
+        let after = self.traces(self.model().in_member(step)).await;
         if let Some(before) = before.filter(|before| *before != after) {
             let detail = format!("the answer is {answer}\n  before: {before}\n  after: {after}");
             return Err(broken("a refused step changes nothing")(detail));
@@ -121,9 +127,12 @@ impl Game {
         if step == Step::Operate(Operation::Restore) {
             self.product.allow_upstreams(self.model());
         }
+        if matches!(step, Step::Operate(Operation::Wait { .. } | Operation::Restore)) {
+            self.product.sync_advisories().await;
+        }
         let is_operation =
             matches!(step, Step::Operate(Operation::Outage(_) | Operation::Apply | Operation::Restore));
-        if is_operation || matches!(step, Step::Set(_, Setting::Upstream(..))) {
+        if is_operation || matches!(step, Step::Set(_, Setting::Upstream(..) | Setting::Follow(..))) {
             self.product.until_upstreams_are_up(self.model()).await;
         }
         let mut due =
@@ -172,7 +181,7 @@ fn looks_at_indexes(model: &Model, step: Step) -> Vec<(Repo, Way)> {
         looks.push((repo, Way::Manifest(item)));
     }
     let mut repos = touched(step).0.map_or(model.repos(), Repo::with_nested);
-    repos.retain(|repo| repo.1 != crate::names::Place::Group);
+    repos.retain(|repo| repo.1 != Place::Group);
     for repo in repos {
         let way = if matches!(repo.0, Kind::Pypi | Kind::Yum) { Way::Index } else { Way::Console };
         looks.extend(repo.0.packages().iter().map(|package| (repo, way(*package))));

@@ -1,5 +1,6 @@
 //! The real registry of a run: its processes, its calendar, and how people reach it.
 
+mod advisories;
 mod commands;
 pub mod formats;
 mod holding;
@@ -46,6 +47,9 @@ const PASSWORD: &str = "the-password-of-all";
 /// Where the cores ask whether to hold a request.
 const HOLD_SOCKET: &str = "hold";
 
+/// The prefixes of images that also have a host name.
+const WITH_HOST: [&str; 2] = ["shop", "web-all"];
+
 /// The status of a request that has got no answer.
 const NO_ANSWER: u16 = 599;
 
@@ -67,6 +71,9 @@ pub struct Product {
     /// The base URL of each core, and which of them the present step uses.
     cores: Vec<String>,
     core: usize,
+    /// Whether the present step reaches images by their host names, which must make no difference.
+    uses_hosts: bool,
+    has_advisories: bool,
     started: OffsetDateTime,
     hours_ahead: u64,
 }
@@ -109,6 +116,8 @@ impl Product {
             robot_token: String::new(),
             cores,
             core: 0,
+            uses_hosts: false,
+            has_advisories: false,
             started: OffsetDateTime::now_utc().truncate_to_second(),
             hours_ahead: 0,
         };
@@ -126,8 +135,11 @@ impl Product {
         for team in Team::ALL {
             self.administer(&format!("team create {team} --own */{team}-* --own {team}-all/**"));
         }
-        let created = self.administer("access-token create builds --robot ci --team web --rights pull");
+        let created = self.administer("access-token create builds --robot ci --team web --rights pull,push");
         self.robot_token = created.json()["token"].as_str().unwrap().to_owned();
+        for prefix in WITH_HOST {
+            self.administer(&format!("repo set {prefix} --host {prefix}.example.org"));
+        }
         self.subscribe("first", &self.subscriber);
         self.until_routed().await;
         self
@@ -150,9 +162,11 @@ impl Product {
         }
     }
 
-    /// A step goes to the same core in a shrunk run.
-    pub fn choose_core(&mut self, step: Step) {
-        self.core = BuildHasherDefault::<DefaultHasher>::default().hash_one(step) as usize % self.cores.len();
+    /// A step goes to the same core and host name in a shrunk run.
+    pub fn choose_address(&mut self, step: Step) {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(step) as usize;
+        self.core = hash % self.cores.len();
+        self.uses_hosts = (hash / 2).is_multiple_of(3);
     }
 
     fn base(&self) -> &str {
@@ -188,7 +202,14 @@ impl Product {
     }
 
     fn request(&self, who: Who, method: Method, path: &str) -> RequestBuilder {
-        let request = self.client.request(method, format!("{}{path}", self.base()));
+        let at_host = |prefix| Some((prefix, path.strip_prefix(&format!("/v2/{prefix}/"))?));
+        let request = match WITH_HOST.into_iter().find_map(at_host) {
+            Some((prefix, rest)) if self.uses_hosts => self
+                .client
+                .request(method, format!("{}/v2/{rest}", self.base()))
+                .header("host", format!("{prefix}.example.org")),
+            Some(_) | None => self.client.request(method, format!("{}{path}", self.base())),
+        };
         match who {
             Who::Admin => request.bearer_auth(ADMIN_TOKEN),
             Who::Robot => request.bearer_auth(&self.robot_token),

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::play::{Fault, Game};
 use crate::product::Storage;
-use crate::step::{Step, kinds_of};
+use crate::step::Step;
 
 /// What a run has played, up to its first fault.
 #[derive(Clone, Debug, Default)]
@@ -16,10 +16,9 @@ pub struct Record {
 }
 
 pub fn of_steps(steps: &[Step], storage: Storage) -> Record {
-    let kinds = kinds_of(steps);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let mut record = Record::default();
-    let playing = async { record.play(&mut Game::start(&kinds, storage).await, steps).await };
+    let playing = async { record.play(&mut Game::start(steps, storage).await, steps).await };
     let played = catch_unwind(AssertUnwindSafe(|| runtime.block_on(playing))).unwrap_or_else(|panic| {
         let detail = panic.downcast_ref::<String>().cloned().unwrap_or_default();
         Err(Fault { promise: "the processes run and answer", detail })

@@ -78,6 +78,8 @@ pub enum Change {
         from: Place,
     },
     DeleteSnapshot,
+    /// Of a mirror.
+    Sync,
     /// From the latest backup.
     Restore {
         overwrites: bool,
@@ -105,7 +107,13 @@ pub enum Setting {
     Upstream(Kind, bool),
     /// The age is [`Setting::AGE_HOURS`], and is set in the repository that can have the upstream.
     MinimumAge(Kind, bool),
+    /// In the same repository.
+    Reserve(Kind, Package, bool),
+    /// Gives the upstream to [`Place::Follower`].
+    Follow(Kind, bool),
     Include(Kind, Place, bool),
+    /// The member that gets the group's uploads.
+    UploadTo(Kind, Option<Place>),
     Keep(Scope, Option<Keep>),
     Block(Scope, Kind, Item, bool),
     /// In the repository that can have the upstream.
@@ -121,6 +129,8 @@ pub struct Keep {
     pub versions: Option<u8>,
     pub has_older_than: bool,
     pub has_untagged_for: bool,
+    #[serde(default)]
+    pub has_unused_for: bool,
     pub protect: Option<Version>,
     pub is_only_fetched: bool,
 }
@@ -234,6 +244,21 @@ impl Step {
         }
     }
 
+    /// The kind, if it changes or reads a [`Place::Follower`].
+    pub fn in_follower(self) -> Option<Kind> {
+        let (Self::Change(_, Repo(kind, Place::Follower), _) | Self::Look(_, Repo(kind, Place::Follower), _)) =
+            self
+        else {
+            return None;
+        };
+        Some(kind)
+    }
+
+    /// Whether it is a block that a guard against malware stands for.
+    pub fn is_against_malware(self) -> bool {
+        matches!(self, Self::Set(_, Setting::Block(Scope::Repo(_), kind, Item::MALWARE, _)) if kind.has_groups())
+    }
+
     pub fn is_look(self) -> bool {
         matches!(self, Self::Look(..))
     }
@@ -271,6 +296,9 @@ impl Setting {
             }
             Self::Upstream(kind, _)
             | Self::MinimumAge(kind, _)
+            | Self::Reserve(kind, ..)
+            | Self::Follow(kind, _)
+            | Self::UploadTo(kind, _)
             | Self::PatternReader(kind, ..)
             | Self::Keep(Scope::Pattern(kind, _), _)
             | Self::Include(kind, ..)

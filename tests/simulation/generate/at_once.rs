@@ -4,6 +4,7 @@ use rand::seq::IndexedRandom as _;
 
 use super::{ACTIONS, Generator, touched};
 use crate::model::{Model, Verdict};
+use crate::names::Place;
 use crate::step::{Action, Held, Interruption, Overlap, Step};
 
 /// Most actions have one commit, and so only the first two points.
@@ -43,7 +44,8 @@ impl Generator {
         let mut best = None;
         for _ in 0..DRAWS {
             let (_, draw) = *ACTIONS.choose_weighted(&mut self.random, |(weight, _)| *weight).unwrap();
-            let near = repo.filter(|_| self.chance(0.7)).unwrap_or(self.one(&model.repos()));
+            let near = repo.filter(|it| it.1 != Place::Follower && self.chance(0.7));
+            let near = near.unwrap_or(self.one(&model.repos()));
             let Some(rival) = draw(self, near).and_then(Action::of) else { continue };
             let other = rival.step();
             let verdicts = [model.judge(other), after_it.judge(other)];

@@ -10,6 +10,14 @@ use crate::step::{Action, Change, Step, Way};
 
 impl Model {
     pub(super) fn judge_change(&self, who: Who, repo: Repo, change: Change) -> Judgement {
+        if let Step::Change(_, member, _) = self.in_member(Step::Change(who, repo, change))
+            && member != repo
+        {
+            self.need(who, &[Right::Pull], repo)?;
+            // The model does not know what the group's own guard does to an upload, or whose blobs it shows to a pusher.
+            skip_if(self.has_image_blocks(repo))?;
+            return self.judge_change(who, member, change);
+        }
         let is_about_snapshot = matches!(change, Change::Snapshot { .. } | Change::DeleteSnapshot);
         skip_if(repo.1 == Place::Group && (change != Change::DeleteRepository || repo.0 == Kind::Image))?;
         if repo.1 == Place::Snapshot && !is_about_snapshot {
@@ -57,7 +65,18 @@ impl Model {
                 Ok(true)
             }
             Change::Restore { overwrites } => self.judge_restore(who, repo, overwrites),
+            Change::Sync => Err(Verdict::Skip),
         }
+    }
+
+    /// An upload through a group is one to a member. Any other step stays as it is.
+    pub fn in_member(&self, step: Step) -> Step {
+        if let Step::Change(who, Repo(kind, Place::Group), upload @ Change::Publish(..)) = step
+            && let Some(place) = self.settings.upload_to.get(&kind)
+        {
+            return Step::Change(who, Repo(kind, *place), upload);
+        }
+        step
     }
 
     pub(super) fn change(&mut self, repo: Repo, change: Change) {
@@ -96,13 +115,14 @@ impl Model {
             Change::Promote { from, item, .. } => self.promote([repo.beside(from), repo], item),
             Change::Snapshot { from } => self.snapshot(repo.beside(from), repo),
             Change::Restore { overwrites } => self.restore(repo, overwrites),
+            Change::Sync => unreachable!("only a follower is synced"),
         }
     }
 
     /// The blob of an upload that was refused may stay behind.
     pub fn refuse(&mut self, step: Step) {
-        let Step::Change(who, repo, change) = step else { return };
-        if self.may(who, Right::Create, repo) {
+        let Step::Change(who, repo, change) = self.in_member(step) else { return };
+        if repo.1 != Place::Follower && self.may(who, Right::Create, repo) {
             let blob = self.uploaded_blob(repo, change);
             self.leave(repo, blob);
         }
@@ -110,12 +130,15 @@ impl Model {
 
     /// An action that has lost a race, or was interrupted, may have passed its checks in the state `before`.
     pub(super) fn lose(&mut self, action: Action, before: &Self) {
+        if action.step().in_follower().is_some() {
+            return;
+        }
         if let Step::Look(who, repo, way) = action.step()
             && let Some((cache, item, build)) = before.fetches(who, repo, way)
         {
             self.leave(cache, [Blob::of(cache.0, item, build)]);
         }
-        let Action::Change(_, repo, change) = action else { return };
+        let Step::Change(_, repo, change) = before.in_member(action.step()) else { return };
         if let Change::Snapshot { .. } = change {
             // Only a part of it may have been there to delete.
             self.at_mut(repo).deleted.iter_mut().for_each(|deletion| deletion.is_kept = false);
@@ -134,6 +157,7 @@ impl Model {
             | Change::Purge(_)
             | Change::Undo(_)
             | Change::DeleteSnapshot
+            | Change::Sync
             | Change::Restore { .. } => BTreeSet::new(),
         };
         self.leave(repo, copied.into_iter().chain(before.uploaded_blob(repo, change)));
@@ -175,9 +199,11 @@ impl Model {
             Change::DeleteImage { build, .. } => self.at(repo).image(build).is_some(),
             Change::Forget(package) => package.items().any(|item| own(item).is_some()),
             Change::DeleteRepository => true,
-            Change::Purge(_) | Change::Snapshot { .. } | Change::DeleteSnapshot | Change::Restore { .. } => {
-                false
-            }
+            Change::Purge(_)
+            | Change::Sync
+            | Change::Snapshot { .. }
+            | Change::DeleteSnapshot
+            | Change::Restore { .. } => false,
         }
     }
 
@@ -233,6 +259,7 @@ impl Model {
         // Through the group, another member's package may hide it already.
         let mut members = self.settings.members.iter().filter(|member| member.0 == repo.0);
         let is_hidden = repo != cache && members.any(|member| self.at(*member).claims(item.0));
+        let is_hidden = is_hidden || self.is_reserved(cache, item.0);
         is_beside && has_served && !is_hidden && !self.at(repo).claims(item.0)
     }
 

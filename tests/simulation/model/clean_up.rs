@@ -101,7 +101,7 @@ impl Model {
             let is_latest =
                 |file: &Artifact| !is_fetched && repository.latest.get(package) == Some(&file.item().1);
             let files = self
-                .beyond(rule, highest_first)
+                .beyond(repo, rule, highest_first)
                 .into_iter()
                 .filter(|file| !is_latest(file) && !file.is_restored)
                 .filter(|file| !is_fetched || !self.is_last_copy(repo, file.item()));
@@ -129,12 +129,12 @@ impl Model {
         tagged.sort_by_key(|image| Reverse(image.names.values().max()));
         // A tagged platform is not counted. It stays with its index, and if the rule would keep it as a version.
         let is_platform = |image: &&Artifact| of_tagged.contains(&image.build);
-        let mut surplus = self.beyond(rule, tagged.iter().copied().filter(|image| !is_platform(image)));
+        let mut surplus = self.beyond(repo, rule, tagged.iter().copied().filter(|image| !is_platform(image)));
         let is_gone =
             |index: &Artifact| index.names.is_empty() || surplus.iter().any(|it| it.build == index.build);
         let indexes = repository.live.iter().filter(|index| !is_gone(index));
         let needed: BTreeSet<_> = indexes.flat_map(|index| platforms(repo.0, index.build)).collect();
-        let expired = self.beyond(rule, tagged.into_iter()).into_iter().filter(is_platform);
+        let expired = self.beyond(repo, rule, tagged.into_iter()).into_iter().filter(is_platform);
         surplus.extend(expired.filter(|platform| !needed.contains(&platform.build)));
         surplus.extend(untagged.into_iter().filter(|image| {
             let is_abandoned = self
@@ -148,13 +148,21 @@ impl Model {
     }
 
     /// Those that no part of the rule keeps. The ones to keep come first.
-    fn beyond<'a>(&self, rule: Keep, all: impl Iterator<Item = &'a Artifact>) -> Vec<&'a Artifact> {
-        if rule.versions.is_none() && !rule.has_older_than {
+    fn beyond<'a>(
+        &self,
+        repo: Repo,
+        rule: Keep,
+        all: impl Iterator<Item = &'a Artifact>,
+    ) -> Vec<&'a Artifact> {
+        if rule.versions.is_none() && !rule.has_older_than && !rule.has_unused_for {
             return Vec::new();
         }
         let is_protected = |it: &&Artifact| it.names.keys().any(|name| Some(name.1) == rule.protect);
-        let is_young = |time: &Time| rule.has_older_than && self.hours_since(*time) < Keep::HOURS;
+        let is_recent = |time: &Time| self.hours_since(*time) < Keep::HOURS;
+        let is_young =
+            |it: &Artifact| (rule.has_older_than || rule.has_unused_for) && it.names.values().any(is_recent);
+        let is_used = |it: &Artifact| rule.has_unused_for && is_recent(&self.at(repo).last_use(it.build));
         let uncounted = all.filter(|it| !is_protected(it)).skip(rule.versions.unwrap_or(0).into());
-        uncounted.filter(|it| !it.names.values().any(is_young)).collect()
+        uncounted.filter(|it| !is_young(it) && !is_used(it)).collect()
     }
 }

@@ -106,6 +106,7 @@ impl Model {
         if self.has_upstream(source) {
             // The model does not know what a snapshot withholds.
             skip_if(self.has_minimum_age(source))?;
+            skip_if(self.settings.reserved.iter().any(|(kind, _)| *kind == source.0))?;
             // The snapshot gets the URL of the upstream.
             skip_if(self.at(target).snapshot_of == Some(source.1))?;
             self.need(who, &[Right::Configure], source)?;
@@ -157,6 +158,7 @@ impl Model {
             // The model does not know how settings come back.
             skip_if(settings.keep.contains_key(&Scope::Repo(repo)) || settings.upstreams.contains(&repo.0))?;
             skip_if([settings, &self.settings].iter().any(|it| it.minimum_ages.contains(&repo.0)))?;
+            skip_if([settings, &self.settings].iter().flat_map(|it| &it.reserved).any(|it| it.0 == repo.0))?;
             // Settings without an upstream replace the present ones, and the model cannot tell them from none.
             skip_if(overwrites && self.has_upstream(repo))?;
             skip_if(self.rule_of(repo).is_some() && repo.0 != Kind::Image)?;

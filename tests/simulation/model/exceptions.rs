@@ -15,7 +15,8 @@ const STEPS_AFTER_RESTORE: u64 = 15;
 
 /// Whether the product may take a moment to agree with the model. After other steps, the very next look must agree.
 pub fn takes_effect_later(before: &Model, step: Step) -> bool {
-    match step {
+    match before.in_member(step) {
+        Step::Change(_, Repo(_, Place::Follower), _) => false,
         Step::Change(_, repo, change) => {
             // `reference/storage.md`, "Restoring one repository": these formats then update their indexes by events.
             let bypasses_format = matches!(
@@ -42,13 +43,14 @@ pub(super) fn has_several_commits(action: Action) -> bool {
 }
 
 /// The same section: an upload fails if its repository is deleted under it. So does the deletion of an image whose tags
-/// change. But an undo or a deletion that another has done succeeds.
+/// change, and what meets a sync. But an undo or a deletion that another has done succeeds.
 pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -> bool {
     let (Action::Change(_, repo, change), Action::Change(_, its, other_change)) = (action, other) else {
         return false;
     };
     match (change, outcome, other_change) {
         (Change::Publish(..) | Change::Push(_), Outcome::Refused, Change::DeleteRepository) => its == repo,
+        (_, Outcome::Refused, Change::Sync) | (Change::Sync, Outcome::Refused, _) => its == repo,
         (Change::DeleteImage { .. }, Outcome::Refused, _) => its == repo,
         (Change::Undo(_), Outcome::Accepted, Change::Undo(_)) => its == repo,
         (_, Outcome::Accepted, _) => its == repo && change.deletes() && other_change.deletes(),
@@ -159,7 +161,7 @@ pub(super) fn is_judged_once_stored(kind: Kind) -> bool {
 }
 
 impl Model {
-    /// `reference/formats.md`, "uses": a core may not know yet that an image without a tag was pulled.
+    /// `reference/formats.md`, "uses": a core may not know that an image was pulled.
     pub(super) fn depends_on_use(&self, step: Step) -> bool {
         let cleans_up =
             matches!(step, Step::Set(_, Setting::Keep(..)) | Step::Operate(Operation::Collect { .. }));
@@ -167,10 +169,14 @@ impl Model {
             return false;
         }
         let (mut known, mut unknown) = (self.clone(), self.clone());
-        unknown.repositories.values_mut().for_each(|repository| repository.used.clear());
+        unknown
+            .repositories
+            .values_mut()
+            .for_each(|repository| repository.used = repository.surely_used.clone());
         known.apply(step);
         unknown.apply(step);
-        self.repos().into_iter().any(|repo| known.at(repo).live.len() != unknown.at(repo).live.len())
+        let left = |it: &Repository| (it.live.len(), it.published());
+        self.repos().into_iter().any(|repo| left(known.at(repo)) != left(unknown.at(repo)))
     }
 
     /// `operating/deleting.md`: no clean-up deletes what was brought back, but a rule may refuse to take it once more.

@@ -14,6 +14,8 @@ impl Model {
             let ends_wide_rule =
                 self.settings.keep.keys().any(|it| it.is_wide() && !exported.keep.contains_key(it));
             skip_if(ends_wide_rule && self.settings.has_several_wide_rules())?;
+            // Without its upstream, a mirror would be an ordinary repository.
+            skip_if(self.is_following(Kind::Yum) && !exported.followers.contains(&Kind::Yum))?;
             for (scope, rule) in &exported.keep {
                 if let Scope::Repo(group @ Repo(_, Place::Group)) = *scope {
                     skip_if(self.may_refuse_rule(group, Some(*rule)))?;
@@ -34,28 +36,11 @@ impl Model {
             Operation::Collect { has_grace } => self.collect(has_grace),
             Operation::Export => self.exported = Some(self.settings.clone()),
             Operation::Apply => self.settings = self.exported.clone().unwrap(),
-            Operation::Backup => self.backup = Some((self.settings.clone(), self.repositories.clone())),
-            Operation::Restore => {
-                let mut latest = std::mem::take(&mut self.settings);
-                let (settings, repositories) = self.backup.clone().unwrap();
-                // What was deleted since comes back under the blocks that have ended with it.
-                for (repo, now) in
-                    self.repositories.iter().filter(|(repo, now)| now.ended > repositories[*repo].ended)
-                {
-                    latest
-                        .blocks
-                        .extend(now.ended_blocks.iter().map(|item| (Scope::Repo(*repo), repo.0, *item)));
-                }
-                (self.settings, self.repositories) = (settings, repositories);
-                self.settings.withdraw_again(&latest);
-                self.served_from.clear();
-                self.restored = Some(self.now);
-                // A backup has only what is live.
-                for repository in self.repositories.values_mut() {
-                    repository.deleted.clear();
-                    repository.live.iter_mut().for_each(|artifact| artifact.is_restored = true);
-                }
+            Operation::Backup => {
+                self.backup = Some((self.settings.clone(), self.repositories.clone()));
+                self.copies_in_backup = self.copies.clone();
             }
+            Operation::Restore => self.restore_registry(),
             Operation::Offer(kind, item, build) => {
                 let Upstream { offers, ever_offered, ever_withdrawn, .. } = &mut self.upstream;
                 // Other content under the same name withdraws the earlier one.
@@ -71,7 +56,30 @@ impl Model {
                 assign(offers, (kind, item), build);
             }
             Operation::Outage(is_down) => self.upstream.is_down = is_down,
-            Operation::RestartCore { .. } | Operation::RestartPlugin(_) | Operation::Subscriber { .. } => {}
+            Operation::RestartCore { .. } => self.doubt_pulls(),
+            Operation::RestartPlugin(_) | Operation::Subscriber { .. } => {}
+        }
+    }
+
+    fn restore_registry(&mut self) {
+        let mut latest = std::mem::take(&mut self.settings);
+        let (settings, repositories) = self.backup.clone().unwrap();
+        // What was deleted since comes back under the blocks that have ended with it.
+        for (repo, now) in
+            self.repositories.iter().filter(|(repo, now)| now.ended > repositories[*repo].ended)
+        {
+            latest.blocks.extend(now.ended_blocks.iter().map(|item| (Scope::Repo(*repo), repo.0, *item)));
+        }
+        (self.settings, self.repositories) = (settings, repositories);
+        self.copies = self.copies_in_backup.clone();
+        self.settings.withdraw_again(&latest);
+        self.served_from.clear();
+        self.restored = Some(self.now);
+        self.doubt_pulls();
+        // A backup has only what is live.
+        for repository in self.repositories.values_mut() {
+            repository.deleted.clear();
+            repository.live.iter_mut().for_each(|artifact| artifact.is_restored = true);
         }
     }
 

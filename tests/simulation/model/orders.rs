@@ -66,6 +66,7 @@ impl Model {
         let (mut never, mut once) = (self.at_once(), self.at_once());
         never.lose(action, self);
         once.apply(action.step());
+        [&mut never, &mut once].into_iter().for_each(Self::doubt_pulls);
         let repeated =
             if once.judge(action.step()) == Verdict::Skip { Ok(once) } else { once.after(action, outcome) };
         vec![never.after(action, outcome), repeated]

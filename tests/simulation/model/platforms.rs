@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::repository::{Artifact, Repository};
+use super::rights::Right;
 use super::{Model, Time};
-use crate::names::{Build, Form, Kind, Place, Repo, platforms};
+use crate::names::{Build, Form, Kind, Place, Repo, Who, platforms};
 use crate::step::Way;
 
 impl Repository {
@@ -63,6 +64,22 @@ impl Repository {
 }
 
 impl Model {
+    /// Unlike [`Self::note_use`], this is only for a pull that the core is sure to know of.
+    pub(super) fn note_pull(&mut self, who: Who, repo: Repo, way: Way) {
+        let (Way::File(tag) | Way::Manifest(tag)) = way else { return };
+        let is_served = self.may(who, Right::Pull, repo) && !self.has_image_blocks(repo);
+        let image = self.at(repo).own(tag).map(|image| image.build);
+        if repo.0 == Kind::Image && is_served && !self.has_two_cores {
+            let now = self.now;
+            self.at_mut(repo).surely_used.extend(with_platforms(image).into_iter().map(|part| (part, now)));
+        }
+    }
+
+    /// A core stores uses only now and then.
+    pub(super) fn doubt_pulls(&mut self) {
+        self.repositories.values_mut().for_each(|repository| repository.surely_used.clear());
+    }
+
     /// A look pulls an image with its platforms. Through the group, that is in one of the members.
     pub fn note_use(&mut self, asked: Repo, way: Way) {
         let now = self.now;

@@ -105,6 +105,7 @@ impl Model {
     pub(super) fn look(&mut self, who: Who, repo: Repo, way: Way) {
         let now = self.now;
         self.note_use(repo, way);
+        self.note_pull(who, repo, way);
         if let Some((cache, item, build)) = self.fetches(who, repo, way) {
             // Above its quota, a cache passes the file on.
             if self.room_to_fetch(cache, item, build) == Ok(true) {
@@ -139,6 +140,9 @@ impl Model {
 
     /// The right answers. Without any, the manual does not say.
     pub fn expect(&self, who: Who, repo: Repo, way: Way) -> Vec<Expected> {
+        if repo.1 == Place::Follower {
+            return self.in_follower(who, repo.0, way);
+        }
         let right = if way == Way::Deletions { Right::Delete } else { Right::Pull };
         let repository = self.at(repo);
         let stored = || repository.live.iter().flat_map(|artifact| artifact.names.keys().copied());
@@ -232,6 +236,9 @@ impl Model {
     /// Where a look would store which file of the upstream.
     pub fn fetches(&self, who: Who, repo: Repo, way: Way) -> Option<(Repo, Item, Build)> {
         let Way::File(item) = way else { return None };
+        if repo.1 == Place::Follower {
+            return self.fetched_image(who, repo.0, item).map(|build| (repo, item, build));
+        }
         let Supplier::Cache(cache) = self.supplier(repo, item) else { return None };
         let build = self.upstream.offers.get(&(repo.0, item)).filter(|_| !self.upstream.is_down)?;
         let may_pull = [repo, cache].iter().all(|repo| self.may(who, Right::Pull, *repo));
@@ -290,7 +297,7 @@ impl Model {
         match members.iter().filter(has_published).collect::<Vec<_>>()[..] {
             [] => members
                 .iter()
-                .find(|it| self.has_upstream(**it))
+                .find(|it| self.has_upstream(**it) && !self.is_reserved(**it, item.0))
                 .map_or(Supplier::Nobody, |it| Supplier::Cache(*it)),
             [member] => Supplier::Published(*member),
             _ => {

@@ -26,8 +26,9 @@ pub struct Repository {
     /// The blocks that have ended with the repository, and when the last of them did.
     pub(super) ended_blocks: BTreeSet<Item>,
     pub(super) ended: Time,
-    /// When each image was last pulled.
+    /// When each image may last have been pulled, and when the core knows that it was.
     pub(super) used: BTreeMap<Build, Time>,
+    pub(super) surely_used: BTreeMap<Build, Time>,
     /// npm's tag `latest`.
     pub(super) latest: BTreeMap<Package, Version>,
     pub(super) snapshot_of: Option<Place>,
@@ -121,6 +122,7 @@ impl Repository {
             ended_blocks: BTreeSet::new(),
             ended: Time::default(),
             used: BTreeMap::new(),
+            surely_used: BTreeMap::new(),
             latest: BTreeMap::new(),
             snapshot_of: None,
             is_frozen_cache: false,
@@ -255,6 +257,7 @@ impl Repository {
     pub(super) fn delete(&mut self, now: Time, is_meant: impl Fn(&Artifact) -> bool) -> Vec<Artifact> {
         let deleted: Vec<_> = self.live.extract_if(.., |artifact| is_meant(artifact)).collect();
         for artifact in deleted.clone() {
+            self.surely_used.remove(&artifact.build);
             let Item(package, version) = artifact.item();
             let was_latest = !artifact.is_fetched && self.latest.get(&package) == Some(&version);
             if was_latest {

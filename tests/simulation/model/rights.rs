@@ -31,7 +31,7 @@ impl Model {
     }
 
     pub(super) fn has_role(&self, who: Who, team: Team, lowest: Role) -> bool {
-        let of_robot = (who == Who::Robot && team == Team::Web).then_some(&Role::Reader);
+        let of_robot = (who == Who::Robot && team == Team::Web).then_some(&Role::Developer);
         who == Who::Admin
             || self.settings.roles.get(&(team, who)).or(of_robot).is_some_and(|role| *role >= lowest)
     }

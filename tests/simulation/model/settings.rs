@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::rights::Right;
 use super::{Judgement, Model, Rule, Verdict, refuse_if, skip_if};
-use crate::names::{Build, Grant, Item, Kind, Pattern, Place, Repo, Role, Scope, Team, Who};
+use crate::names::{Build, Grant, Item, Kind, Package, Pattern, Place, Repo, Role, Scope, Team, Who};
 use crate::step::{Keep, Setting};
 
 #[derive(Clone, Debug, Default)]
@@ -17,8 +17,11 @@ pub(super) struct Settings {
     /// The kinds whose repository `Shop` has the upstream.
     pub upstreams: BTreeSet<Kind>,
     pub minimum_ages: BTreeSet<Kind>,
+    pub reserved: BTreeSet<(Kind, Package)>,
+    pub followers: BTreeSet<Kind>,
     /// The members of the groups.
     pub members: BTreeSet<Repo>,
+    pub upload_to: BTreeMap<Kind, Place>,
     pub keep: BTreeMap<Scope, Keep>,
     pub blocks: BTreeSet<(Scope, Kind, Item)>,
     /// The images for which the blocks of tags hold.
@@ -69,7 +72,9 @@ impl Settings {
         self.upstreams.retain(|kind| Repo(*kind, Place::Shop) != repo);
         self.minimum_ages.retain(|kind| Repo(*kind, Place::Shop) != repo);
         self.relisted.retain(|(kind, _)| Repo(*kind, Place::Shop) != repo);
+        self.reserved.retain(|(kind, _)| Repo(*kind, Place::Shop) != repo);
         self.members.retain(|member| member.beside(Place::Group) != repo);
+        self.upload_to.retain(|kind, _| Repo(*kind, Place::Group) != repo);
         let ends =
             |(scope, kind, _): &(Scope, Kind, Item)| *scope == Scope::Repo(repo) && *kind != Kind::Image;
         self.blocks.extract_if(.., ends).map(|(.., item)| item).collect()
@@ -124,6 +129,13 @@ impl Model {
             Setting::Relist(kind, item, is_set) => {
                 self.judge_cache_setting(who, kind, settings.relisted.contains(&(kind, item)) != is_set)
             }
+            Setting::Reserve(kind, package, is_set) => self.judge_reserve(who, kind, package, is_set),
+            Setting::Follow(kind, is_set) => self.judge_follow(who, kind, is_set),
+            Setting::UploadTo(kind, place) => self.judge_upload_to(who, kind, place),
+            // The member that gets the uploads stays.
+            Setting::Include(kind, place, false) if settings.upload_to.get(&kind) == Some(&place) => {
+                Err(Verdict::Skip)
+            }
             Setting::Immutable(place, tag, is_set) => {
                 self.judge_immutable(who, Repo(Kind::Image, place), tag, is_set)
             }
@@ -139,12 +151,40 @@ impl Model {
             }
             Setting::Block(scope, kind, item, is_set) => {
                 need_authority(scope, &[Right::Configure])?;
-                if kind == Kind::Image {
-                    self.judge_image_block(scope, item, is_set)?;
-                }
-                Ok(settings.blocks.contains(&(scope, kind, item)) != is_set)
+                self.judge_block(scope, kind, item, is_set)
             }
         }
+    }
+
+    fn judge_block(&self, scope: Scope, kind: Kind, item: Item, is_set: bool) -> Judgement {
+        if kind == Kind::Image {
+            self.judge_image_block(scope, item, is_set)?;
+        }
+        Ok(self.settings.blocks.contains(&(scope, kind, item)) != is_set)
+    }
+
+    /// The model does not know what a group records of a reserved name.
+    fn judge_reserve(&self, who: Who, kind: Kind, package: Package, is_set: bool) -> Judgement {
+        skip_if(self.settings.members.contains(&Repo(kind, Place::Shop)))?;
+        self.judge_cache_setting(who, kind, self.settings.reserved.contains(&(kind, package)) != is_set)
+    }
+
+    pub(super) fn is_reserved(&self, repo: Repo, package: Package) -> bool {
+        repo.1 == Place::Shop && self.settings.reserved.contains(&(repo.0, package))
+    }
+
+    fn judge_upload_to(&self, who: Who, kind: Kind, place: Option<Place>) -> Judgement {
+        skip_if(self.settings.upload_to.get(&kind) == place.as_ref())?;
+        let members = || self.settings.members.iter().filter(|member| member.0 == kind);
+        skip_if(place.is_some_and(|place| members().all(|member| member.1 != place)))?;
+        if kind == Kind::Image {
+            refuse_if(!self.has_role(who, Team::Web, Role::Maintainer), Rule::Role)?;
+        } else {
+            self.need(who, &[Right::Configure], Repo(kind, Place::Group))?;
+        }
+        // A member that one may not read shows as hidden.
+        skip_if(members().any(|member| !self.has_role(who, member.team(), Role::Reader)))?;
+        Ok(true)
     }
 
     fn judge_cache_setting(&self, who: Who, kind: Kind, is_change: bool) -> Judgement {
@@ -212,6 +252,7 @@ impl Model {
         }
         if is_set {
             self.need(who, &[Right::Pull], member)?;
+            skip_if(Package::ALL.iter().any(|package| self.is_reserved(member, *package)))?;
         }
         // A member that one may not read shows as hidden.
         skip_if(!self.may(who, Right::Pull, member))?;
@@ -237,6 +278,11 @@ impl Model {
             }
             Setting::Upstream(kind, is_set) => switch(&mut settings.upstreams, kind, is_set),
             Setting::MinimumAge(kind, is_set) => switch(&mut settings.minimum_ages, kind, is_set),
+            Setting::Reserve(kind, package, is_set) => {
+                switch(&mut settings.reserved, (kind, package), is_set)
+            }
+            Setting::Follow(kind, is_set) => switch(&mut settings.followers, kind, is_set),
+            Setting::UploadTo(kind, place) => assign(&mut settings.upload_to, kind, place),
             Setting::Relist(kind, item, is_set) => switch(&mut settings.relisted, (kind, item), is_set),
             Setting::Include(kind, place, is_set) => switch(&mut settings.members, Repo(kind, place), is_set),
             Setting::Immutable(place, tag, is_set) => {

@@ -5,19 +5,23 @@ use std::collections::BTreeSet;
 use super::Model;
 use super::repository::{Artifact, Repository};
 use crate::generate::touched;
-use crate::names::Kind;
+use crate::names::{Kind, Place, Repo};
 use crate::step::Step;
 
 impl Model {
     /// All but the moments at which things have happened. Of those, only the order of an image's tags matters.
     pub fn essence(&self) -> String {
         let repositories: Vec<_> = self.repositories.values().map(essence).collect();
-        format!("{:?}", (&self.settings, &self.served_from, &self.sources, repositories))
+        format!("{:?}", (&self.settings, &self.served_from, &self.sources, &self.copies, repositories))
     }
 
     pub fn summary(&self, step: Step) -> String {
-        let repos: BTreeSet<_> = step.parts().into_iter().filter_map(|part| touched(part).0).collect();
-        let of_repo = |repo| {
+        let repos: BTreeSet<_> =
+            step.parts().into_iter().filter_map(|part| touched(self.in_member(part)).0).collect();
+        let of_repo = |repo: Repo| {
+            if repo.1 == Place::Follower {
+                return format!("\n    {repo}: {:?}; offered: {:?}", self.copies, self.offers(repo.0));
+            }
             let repository = self.at(repo);
             let live = list(repository.live.iter());
             let deleted = list(repository.deleted.iter().map(|deletion| &deletion.artifact));

@@ -57,7 +57,11 @@ impl Game {
 
     /// All in which the orders can differ, as far as looks show it. None of them changes anything.
     fn looks_at(&self, actions: &[Action]) -> Vec<(Repo, Way)> {
-        let touched: Vec<_> = actions.iter().map(|action| touched(action.step())).collect();
+        // Another order may have given an upload through the group to another member.
+        let in_members = |action: &Action| {
+            Vec::from_iter(self.possible.all().iter().map(|it| it.in_member(action.step())))
+        };
+        let touched: Vec<_> = actions.iter().flat_map(in_members).map(touched).collect();
         let mut repos: BTreeSet<_> = touched.iter().filter_map(|(repo, _)| *repo).collect();
         // A group stores what it fetches in a member.
         repos = repos

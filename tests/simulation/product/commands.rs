@@ -63,6 +63,10 @@ pub fn describe(step: Step) -> String {
 pub(super) fn of(step: Step) -> Option<(Who, String)> {
     match step {
         Step::Change(who, repo, change) => Some((who, of_change(repo, change)?)),
+        Step::Set(who, Setting::Block(Scope::Repo(repo), .., is_set)) if step.is_against_malware() => {
+            let guard = if is_set { "--refuse malware --also-published" } else { "--no-guard" };
+            Some((who, format!("repo set {repo} {guard}")))
+        }
         Step::Set(who, setting) => Some((who, of_setting(setting))),
         Step::Operate(Operation::Collect { has_grace }) => {
             Some((Who::Admin, format!("gc --force{}", flag(!has_grace, " --grace-seconds 0"))))
@@ -105,6 +109,7 @@ fn of_change(repo: Repo, change: Change) -> Option<String> {
             format!("repo promote {} {repo} {}{}", repo.beside(from), name(item), flag(is_forced, " --force"))
         }
         Change::Snapshot { from } => format!("repo snapshot {} {repo}", repo.beside(from)),
+        Change::Sync => format!("yum sync {}", repo.1),
         Change::DeleteSnapshot => format!("repo delete-snapshot {repo}"),
         Change::Restore { overwrites } => {
             format!(
@@ -116,6 +121,7 @@ fn of_change(repo: Repo, change: Change) -> Option<String> {
 }
 
 fn of_setting(setting: Setting) -> String {
+    let removal = |is_set: bool| flag(!is_set, " --remove");
     match setting {
         Setting::Role(team, user, Some(role)) => format!("team add {team} user/{user} --role {role}"),
         Setting::Role(team, user, None) => format!("team remove {team} user/{user}"),
@@ -128,54 +134,57 @@ fn of_setting(setting: Setting) -> String {
         }
         Setting::Rule(user, None) => format!("rule delete for-{user}"),
         Setting::Reader(repo, reader, is_set) => {
-            format!("repo set {repo} --readers {}{}", reader.principal(), flag(!is_set, " --remove"))
+            format!("repo set {repo} --readers {}{}", reader.principal(), removal(is_set))
         }
         Setting::PatternReader(kind, pattern, reader, is_set) => {
-            format!(
-                "repo set {} --readers {}{}",
-                pattern.text(kind),
-                reader.principal(),
-                flag(!is_set, " --remove")
-            )
+            format!("repo set {} --readers {}{}", pattern.text(kind), reader.principal(), removal(is_set))
         }
         Setting::PatternImmutable(pattern, tag, is_set) => {
-            format!(
-                "repo set {} --immutable {}{}",
-                pattern.text(Kind::Image),
-                tag.1,
-                flag(!is_set, " --remove")
-            )
+            format!("repo set {} --immutable {}{}", pattern.text(Kind::Image), tag.1, removal(is_set))
         }
-        Setting::Upstream(kind, true) => {
-            format!(
-                "repo set {kind}/shop --upstream UPSTREAM/{kind}/ --upstream-allow 127.0.0.1/32 --refresh 0s"
-            )
-        }
+        Setting::Upstream(kind, true) => format!("repo set {kind}/shop {} --refresh 0s", upstream(kind)),
         Setting::Upstream(kind, false) => format!("repo set {kind}/shop --no-upstream"),
+        Setting::Follow(Kind::Image, true) => {
+            "repo set hub --upstream UPSTREAM/ --option tag_seconds=0 --option keep_days=0".to_owned()
+        }
+        Setting::Follow(Kind::Image, false) => "repo set hub --no-upstream".to_owned(),
+        Setting::Follow(kind, _) => format!("repo set {} {}", Repo(kind, Place::Follower), upstream(kind)),
         Setting::MinimumAge(kind, is_set) => {
             format!("repo set {kind}/shop --minimum-age {}h", u64::from(is_set) * Setting::AGE_HOURS)
         }
+        Setting::Reserve(kind, package, is_set) => {
+            format!("repo set {kind}/shop --reserve {}{}", package_name(kind, package), removal(is_set))
+        }
         Setting::Relist(kind, item, is_set) => {
-            format!("repo set {kind}/shop --relist {}{}", item_name(kind, item), flag(!is_set, " --remove"))
+            format!("repo set {kind}/shop --relist {}{}", item_name(kind, item), removal(is_set))
         }
         Setting::Immutable(place, tag, is_set) => {
-            format!(
-                "repo set {} --immutable {}{}",
-                Repo(Kind::Image, place),
-                tag.1,
-                flag(!is_set, " --remove")
-            )
-        }
-        Setting::Include(Kind::Image, place, is_set) => {
-            format!("repo set {} --include {place}{}", Place::Group, flag(!is_set, " --remove"))
+            format!("repo set {} --immutable {}{}", Repo(Kind::Image, place), tag.1, removal(is_set))
         }
         Setting::Include(kind, place, is_set) => {
-            let (group, member) = (Repo(kind, Place::Group), Repo(kind, place));
-            format!("repo set {group} --include {member}{}", flag(!is_set, " --remove"))
+            let [group, member] = [Place::Group, place].map(|place| in_group(kind, place));
+            format!("repo set {group} --include {member}{}", removal(is_set))
+        }
+        Setting::UploadTo(kind, place) => {
+            let member = place.map(|place| format!("--upload-to {}", in_group(kind, place)));
+            format!(
+                "repo set {} {}",
+                in_group(kind, Place::Group),
+                member.as_deref().unwrap_or("--no-upload-to")
+            )
         }
         Setting::Keep(scope, rule) => of_keep(scope, rule),
         Setting::Block(scope, kind, item, is_set) => of_block(scope, kind, item, is_set),
     }
+}
+
+fn upstream(kind: Kind) -> String {
+    format!("--upstream UPSTREAM/{kind}/ --upstream-allow 127.0.0.1/32")
+}
+
+/// A group of images and its members are prefixes.
+fn in_group(kind: Kind, place: Place) -> String {
+    if kind == Kind::Image { place.to_string() } else { Repo(kind, place).to_string() }
 }
 
 fn of_keep(scope: Scope, rule: Option<Keep>) -> String {
@@ -208,9 +217,11 @@ fn arguments_of_rule(rule: Keep) -> String {
         rule.versions.map(|versions| format!(" {versions}")),
         rule.has_older_than.then(|| format!(" --older-than {}h", Keep::HOURS)),
         rule.has_untagged_for.then(|| format!(" --untagged-for {}h", Keep::HOURS)),
+        rule.has_unused_for.then(|| format!(" --unused-for {}h", Keep::HOURS)),
         rule.protect.map(|version| format!(" --protect *{version}*")),
         rule.is_only_fetched.then(|| " --only fetched".to_owned()),
-        (rule.has_older_than && !rule.is_only_fetched).then(|| " --only both".to_owned()),
+        ((rule.has_older_than || rule.has_unused_for) && !rule.is_only_fetched)
+            .then(|| " --only both".to_owned()),
     ];
     arguments.into_iter().flatten().collect()
 }

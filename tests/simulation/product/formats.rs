@@ -83,13 +83,15 @@ pub fn image_manifest(build: Build) -> Value {
 
 pub fn image_digest(build: Build) -> String {
     static DIGESTS: LazyLock<Vec<String>> = LazyLock::new(|| {
-        Kind::Image.builds().map(|build| oci::digest(image_manifest(build).to_string().as_bytes())).collect()
+        (0..=PUBLIC_BUILDS[1])
+            .map(|build| oci::digest(image_manifest(build).to_string().as_bytes()))
+            .collect()
     });
     DIGESTS[usize::from(build)].clone()
 }
 
 pub fn image_of(digest: &str) -> Option<Build> {
-    Kind::Image.builds().find(|build| image_digest(*build) == digest)
+    Kind::Image.builds().chain(PUBLIC_BUILDS).find(|build| image_digest(*build) == digest)
 }
 
 pub fn file_name(kind: Kind, Item(package, version): Item) -> String {

@@ -11,7 +11,7 @@ use gossamer_guards::calls::{
     VERDICTS_PATH, VerdictQuery, Verdicts,
 };
 use gossamer_guards::{Advisory, ecosystems};
-use gossamer_sdk::Attempt;
+use gossamer_sdk::{Attempt, Digest};
 
 use super::Shared;
 use super::api::Failure;
