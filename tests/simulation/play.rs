@@ -135,9 +135,17 @@ impl Game {
         if is_operation || matches!(step, Step::Set(_, Setting::Upstream(..) | Setting::Follow(..))) {
             self.product.until_upstreams_are_up(self.model()).await;
         }
-        let mut due =
-            if step == Step::Operate(Operation::Apply) { self.model().wide_rules() } else { Vec::new() };
-        while let Some(step) = due.pop().or_else(|| self.model().hourly_clean_up()) {
+        self.clean_up(if step == Step::Operate(Operation::Apply) {
+            self.model().wide_rules()
+        } else {
+            Vec::new()
+        })
+    }
+
+    /// Sets these rules again, and those that a format may be about to apply by itself.
+    fn clean_up(&mut self, mut due: Vec<Step>) -> Result<(), Fault> {
+        let hourly = |possible: &Possible| possible.all().iter().find_map(Model::hourly_clean_up);
+        while let Some(step) = due.pop().or_else(|| hourly(&self.possible)) {
             let answer = self.product.run_without_preview(step);
             compare_answer(Verdict::Accept, &answer).map_err(broken("a clean-up can be set again"))?;
             self.possible.each(|model| model.apply(step));

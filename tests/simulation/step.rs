@@ -193,6 +193,10 @@ impl Keep {
 }
 
 impl Change {
+    pub fn adds(self) -> bool {
+        matches!(self, Self::Publish(..) | Self::Push(_) | Self::Undo(_) | Self::Promote { .. })
+    }
+
     pub fn deletes(self) -> bool {
         matches!(
             self,

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::orders::Outcome;
+use super::orders::{Outcome, Played};
 use super::repository::{Artifact, Repository};
 use super::{Model, Verdict, quota};
+use crate::generate::touched;
 use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
 use crate::step::{Action, Change, Deleting, Operation, Setting, Step, Way};
 
@@ -42,8 +43,15 @@ pub(super) fn has_several_commits(action: Action) -> bool {
         || (repo.0 == Kind::Maven && matches!(change, Change::Publish(..)))
 }
 
+/// The same section: `--forget` frees the name of a package after its files have gone. An upload in between keeps the name,
+/// which matters if that could have another source.
+pub(super) fn frees_name_later(model: &Model, action: Action) -> bool {
+    let Action::Change(_, repo, Change::Forget(_)) = action else { return false };
+    model.settings.members.contains(&repo) || model.has_upstream(repo)
+}
+
 /// The same section: an upload fails if its repository is deleted under it. So does the deletion of an image whose tags
-/// change, and what meets a sync. But an undo or a deletion that another has done succeeds.
+/// change, `--forget` of a name that comes back, and what meets a sync. But an undo or a deletion that another has done succeeds.
 pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -> bool {
     let (Action::Change(_, repo, change), Action::Change(_, its, other_change)) = (action, other) else {
         return false;
@@ -51,6 +59,7 @@ pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -
     match (change, outcome, other_change) {
         (Change::Publish(..) | Change::Push(_), Outcome::Refused, Change::DeleteRepository) => its == repo,
         (_, Outcome::Refused, Change::Sync) | (Change::Sync, Outcome::Refused, _) => its == repo,
+        (Change::Delete(_, Deleting::Forget), Outcome::Refused, _) => its == repo && other_change.adds(),
         (Change::DeleteImage { .. }, Outcome::Refused, _) => its == repo,
         (Change::Undo(_), Outcome::Accepted, Change::Undo(_)) => its == repo,
         (_, Outcome::Accepted, _) => its == repo && change.deletes() && other_change.deletes(),
@@ -58,10 +67,11 @@ pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -
     }
 }
 
-/// The same section: a snapshot or an RPM that is deleted before its command has ended is reported as a failure.
+/// The same section: a command fails if another takes its result away before it has ended.
 pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
-    let (Action::Change(_, repo, change), Action::Change(_, its, other)) = (action, other) else {
-        return false;
+    let Action::Change(_, its, other) = other else { return false };
+    let Action::Change(_, repo, change) = action else {
+        return other == Change::DeleteRepository && touched(action.step()).0 == Some(its);
     };
     let is_undone = match (change, other) {
         (Change::Snapshot { .. }, Change::DeleteSnapshot) => true,
@@ -70,6 +80,39 @@ pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
         _ => false,
     };
     is_undone && its == repo
+}
+
+/// The same section: `--forever` deletes and then drops. It fails if the content comes back in between.
+pub(super) fn without_drop(action: Action, other: Action) -> Option<Action> {
+    let (Action::Change(who, repo, change), Action::Change(.., other)) = (action, other) else { return None };
+    let plain = if let Change::Delete(item, Deleting::Forever) = change {
+        Change::Delete(item, Deleting::Plain)
+    } else if let Change::DeleteImage { build, is_forever: true } = change {
+        Change::DeleteImage { build, is_forever: false }
+    } else {
+        return None;
+    };
+    other.adds().then_some(Action::Change(who, repo, plain))
+}
+
+/// The same section: the deletion of a plain file spares content that has overwritten it meanwhile.
+pub(super) fn may_spare_newer(action: Action, other: &Played) -> bool {
+    let (
+        Action::Change(_, repo @ Repo(Kind::Static, _), Change::Delete(item, _)),
+        Action::Change(.., change),
+    ) = (action, other.action)
+    else {
+        return false;
+    };
+    change.adds()
+        && matches!(other.outcome, Outcome::Accepted)
+        && touched(other.action.step()) == (Some(repo), Some(item))
+}
+
+/// The same section: a setting can stop a snapshot halfway, which then waits for its repetition.
+pub(super) fn may_stop_snapshot(actions: &[Action]) -> bool {
+    let is_snapshot = |action: &Action| matches!(action, Action::Change(.., Change::Snapshot { .. }));
+    actions.iter().any(is_snapshot) && actions.iter().any(|action| matches!(action, Action::Set(..)))
 }
 
 /// `operating/deleting.md`: each undo of an overwritten file goes back once more.

@@ -83,6 +83,8 @@ impl Model {
                     None if is_unknown => {
                         return [Found::Unavailable, Found::Missing].map(Expected::Exactly).into();
                     }
+                    // A cache keeps a tag that the upstream has deleted from its clients, but only while it is a cache.
+                    None if self.may_have_deleted_tag(kind, item) => return Vec::new(),
                     None => Found::Missing,
                 }
             }
@@ -109,6 +111,10 @@ impl Model {
 
     pub fn has_reachable_cache(&self) -> bool {
         self.asks_upstream(Who::Admin, Kind::Image)
+    }
+
+    fn may_have_deleted_tag(&self, kind: Kind, tag: Item) -> bool {
+        kind == Kind::Image && !self.is_following(kind) && self.upstream.ever_withdrawn.contains(&(kind, tag))
     }
 
     fn is_cache(&self, kind: Kind) -> bool {

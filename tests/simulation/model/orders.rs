@@ -34,6 +34,8 @@ impl Model {
         };
         let scopes: Vec<_> = actions.iter().filter_map(scope).collect();
         skip_if(scopes.iter().collect::<BTreeSet<_>>().len() < scopes.len())?;
+        skip_if(exceptions::may_stop_snapshot(&actions))?;
+        skip_if(actions.iter().any(|action| exceptions::frees_name_later(self, *action)))?;
         skip_if(actions.into_iter().any(exceptions::has_several_commits))?;
         Ok(true)
     }
@@ -112,6 +114,14 @@ impl Model {
                 && others().any(|other| exceptions::may_be_undone(*action, other))
             {
                 readings.push(self.after(*action, &Outcome::Accepted));
+            }
+            if matches!(outcome, Outcome::Refused)
+                && let Some(deletion) = others().find_map(|other| exceptions::without_drop(*action, other))
+            {
+                readings.push(self.after(deletion, &Outcome::Accepted));
+            }
+            if played.iter().any(|other| exceptions::may_spare_newer(*action, other)) {
+                readings.push(Ok(self.clone()));
             }
             for reading in readings {
                 match reading {

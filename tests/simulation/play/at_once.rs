@@ -43,6 +43,7 @@ impl Game {
             .fork(orders)
             .map_err(|reasons| explained(format!("no order fits the answers{reasons}")))?;
         self.product.spread_settings().await;
+        self.clean_up(Vec::new()).map_err(|fault| fault.detail)?;
         let actions: Vec<_> = account.played.iter().map(|played| played.action).collect();
         let looks = self.looks_at(&actions);
         self.until_agreed(&looks).await.map_err(explained)

@@ -457,6 +457,21 @@ impl Change {
         Some(repository)
     }
 
+    /// Sets the time of a change that moves or deletes tags for somebody.
+    pub(crate) fn set_time(&mut self, now: OffsetDateTime) {
+        if let Self::PutManifest(new) = self {
+            new.stamp.at = now;
+        } else if let Self::CommitFiles(new) = self {
+            new.stamp.at = now;
+        } else if let Self::DeleteManifest { stamp, .. }
+        | Self::DeleteTag { stamp, .. }
+        | Self::DeleteRepository { stamp, .. }
+        | Self::Deleted(DeletedChange::Undo(Undo { stamp, .. })) = self
+        {
+            stamp.at = now;
+        }
+    }
+
     /// The repository whose usage may increase.
     pub(crate) fn grows(&self) -> Option<&RepositoryName> {
         match self {

@@ -8,7 +8,7 @@ use tracing::info;
 
 use crate::deleted::{self, Afterwards};
 use crate::error::ApiError;
-use crate::file::File;
+use crate::file::{self, File};
 use crate::filename::FileName;
 use crate::index::Changed;
 use crate::names::Place;
@@ -27,8 +27,7 @@ impl Pypi {
         is_meant: impl Fn(&FileName) -> bool,
         reason: Option<String>,
     ) -> Result<usize, ApiError> {
-        let names =
-            self.index.files(place).await?.into_iter().filter_map(|entry| entry.filename.parse().ok());
+        let names = file::stored(&self.context.registry, place).await?.into_iter().map(|(name, _)| name);
         let mut changed = BTreeSet::new();
         for name in names.filter(is_meant) {
             if let Some(tag) = self.mark(place, &name, reason.as_ref()).await? {
@@ -127,9 +126,9 @@ impl Pypi {
 
     /// The tags of the files of one version, or of all versions.
     async fn tags_of(&self, place: &Place, version: Option<&Version>) -> Result<BTreeSet<Tag>, ApiError> {
-        let mut entries = self.index.files(place).await?;
-        entries.retain(|entry| version.is_none() || entry.version().as_ref() == version);
-        Ok(entries.iter().filter_map(|entry| crate::filename::tag(&entry.filename)).collect())
+        let mut files = file::stored(&self.context.registry, place).await?;
+        files.retain(|(name, _)| version.is_none_or(|version| name.version == *version));
+        Ok(files.iter().filter_map(|(name, _)| name.tag()).collect())
     }
 
     /// The proxy must forget what it has refused while the name was taken.

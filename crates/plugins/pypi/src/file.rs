@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use gossamer_sdk::files::calls::Query;
 use gossamer_sdk::files::facts::FACTS;
-use gossamer_sdk::{Descriptor, Digest, Image, Manifest, MediaType};
+use gossamer_sdk::{ClientError, Descriptor, Digest, Image, Manifest, MediaType, RegistryClient};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::filename::{FileName, InvalidFileName};
+use crate::names::Place;
 
 /// The config media type of a file's manifest, which the plugin claims.
 pub(crate) const CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.file.v1.config+json";
@@ -99,6 +101,23 @@ impl File {
 /// Formats a time as in the index and the manifests: whole seconds, UTC.
 pub(crate) fn written(time: OffsetDateTime) -> Option<String> {
     time.to_offset(time::UtcOffset::UTC).replace_nanosecond(0).ok()?.format(&Rfc3339).ok()
+}
+
+/// The files of a project, with their content. Its page would lack those that have just been promoted or brought back.
+pub(crate) async fn stored(
+    registry: &RegistryClient,
+    place: &Place,
+) -> Result<Vec<(FileName, Digest)>, ClientError> {
+    let (mut stored, mut query) = (Vec::new(), Query::default());
+    loop {
+        let page = registry.as_plugin().list_files(place.registry(), &query).await?;
+        let files = page.files.iter().filter(|file| file.media_type == FILE_TYPE);
+        stored.extend(files.filter_map(|file| Some((file.name.as_str().parse().ok()?, file.digest))));
+        query.after = page.next;
+        if query.after.is_none() {
+            return Ok(stored);
+        }
+    }
 }
 
 // === impl Blob ===

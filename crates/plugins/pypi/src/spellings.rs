@@ -1,10 +1,9 @@
 //! Keeps other content from the name of a file that is only spelt differently.
 
-use gossamer_sdk::files::calls::Query;
 use gossamer_sdk::{Attempt, ClientError, Digest, RegistryClient};
 
 use crate::deleted;
-use crate::file::FILE_TYPE;
+use crate::file;
 use crate::filename::FileName;
 use crate::names::Place;
 
@@ -17,7 +16,7 @@ pub(crate) async fn refusal(
 ) -> Result<Option<String>, ClientError> {
     Attempt::reads_same_part();
     // In this order, a file that is deleted meanwhile is among the one or the other.
-    let mut known = stored_files(registry, place).await?;
+    let mut known = file::stored(registry, place).await?;
     known.extend(deleted::files(registry, place.registry()).await?);
     let conflict = |(name, content): &(&FileName, Option<&Digest>)| {
         // A name that the project has taken was checked then, or is older than the check.
@@ -29,21 +28,4 @@ pub(crate) async fn refusal(
         Some(format!("{name} is another spelling of {other}, which was published first; use another version"))
     };
     Ok(files.iter().find_map(conflict))
-}
-
-/// The project's page would lack those that have just been promoted or brought back.
-async fn stored_files(
-    registry: &RegistryClient,
-    place: &Place,
-) -> Result<Vec<(FileName, Digest)>, ClientError> {
-    let (mut stored, mut query) = (Vec::new(), Query::default());
-    loop {
-        let page = registry.as_plugin().list_files(place.registry(), &query).await?;
-        let files = page.files.iter().filter(|file| file.media_type == FILE_TYPE);
-        stored.extend(files.filter_map(|file| Some((file.name.as_str().parse().ok()?, file.digest))));
-        query.after = page.next;
-        if query.after.is_none() {
-            return Ok(stored);
-        }
-    }
 }

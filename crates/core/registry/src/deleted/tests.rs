@@ -46,7 +46,7 @@ impl Fixture {
             return Vec::new();
         }
         let (all, _) = self.registry.deletions(name(repository)).await.unwrap();
-        all.into_iter().filter(|deleted| !deleted.is_lost).collect()
+        all.into_iter().filter(|deleted| !deleted.is_lost && !deleted.is_platform).collect()
     }
 
     /// The oldest first.

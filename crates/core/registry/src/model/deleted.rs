@@ -1,6 +1,6 @@
 //! What was deleted, as the catalog has it and as users see it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::{Digest, Tag};
 use time::OffsetDateTime;
@@ -35,6 +35,8 @@ pub struct Deleted {
     /// Whether some of its content has left the store or is damaged. It cannot be brought back until somebody uploads
     /// that again.
     pub is_lost: bool,
+    /// Whether a deleted index lists it, with which it comes back.
+    pub is_platform: bool,
 }
 
 /// The rows of one repository.
@@ -83,7 +85,7 @@ impl DeletedBy {
 }
 
 impl Records {
-    /// Leaves out what comes back with something else: platforms and attachments.
+    /// Leaves out the attachments that come back with their subjects.
     pub(crate) fn listed(&self) -> Vec<Deleted> {
         let mut listed = Vec::new();
         let mut last = BTreeMap::new();
@@ -97,12 +99,13 @@ impl Records {
             }
         }
         let mut others: BTreeMap<_, _> = self.manifests.iter().collect();
-        let children = self.manifests.values().flat_map(|manifest| &manifest.children);
-        for digest in self.tags.iter().map(|tag| &tag.deleted.digest).chain(children) {
-            others.remove(digest);
+        for tag in &self.tags {
+            others.remove(&tag.deleted.digest);
         }
+        let children: BTreeSet<_> = self.manifests.values().flat_map(|manifest| &manifest.children).collect();
         for manifest in others.into_values().filter(|it| !self.went_with(it.subject, &it.deleted)) {
-            listed.push(manifest.deleted.with_bytes(self.bytes(manifest)));
+            let is_platform = children.contains(&manifest.deleted.digest);
+            listed.push(Deleted { is_platform, ..manifest.deleted.with_bytes(self.bytes(manifest)) });
         }
         listed
     }

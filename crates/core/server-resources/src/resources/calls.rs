@@ -50,7 +50,7 @@ impl Resources {
         let report = self.write(client, &all, writing).await?;
         let document = if kind == Kind::Repository {
             if creates && is_of_format(name) && !self.has_parts(name).await? {
-                let reason = "its plugin takes no settings, so the repository begins with its first upload";
+                let reason = "it was deleted meanwhile, or its plugin takes no settings, so the repository begins with its first upload";
                 return Err(Error::Conflict(reason.to_owned()).about(kind, name));
             }
             let mut repository = self.shown_repository(client, name).await?;

@@ -104,6 +104,11 @@ pub(in crate::command) async fn forever(
         (Ok(deleted), Err(error)) if name == "*" && Failure::is_not_found(&error) => {
             (deleted, DroppedDeletions::default())
         }
+        (Ok(_), Err(error)) if Failure::is_not_found(&error) => {
+            anyhow::bail!(
+                "it was deleted, but somebody has uploaded it again or brought it back before it was dropped"
+            );
+        }
         (Ok(_), Err(error)) => {
             return Err(error).context("it is deleted, but not dropped: repeat the command");
         }

@@ -190,6 +190,7 @@ fn deleted(row: &Row<'_>) -> sql::Result<Deleted> {
         bytes: 0,
         is_taken: false,
         is_lost: false,
+        is_platform: false,
     })
 }
 

@@ -115,9 +115,9 @@ impl Writer {
             return;
         }
         metrics::histogram!("gossamer_registry_commit_changes").record(batch.len() as f64);
-        let (changes, answers): (Vec<_>, Vec<_>) =
+        let (mut changes, answers): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|job| ((job.change, job.requester), job.answer)).unzip();
-        let mut results = self.try_commit(&changes);
+        let mut results = self.try_commit(&mut changes);
         self.retry_with_reserve(&changes, &mut results);
         // If the process dies here, the change stands although it was never acknowledged; clients see it when they ask
         // again.
@@ -128,7 +128,7 @@ impl Writer {
         }
     }
 
-    fn try_commit(&mut self, changes: &[Requested]) -> Vec<Result<Applied, Error>> {
+    fn try_commit(&mut self, changes: &mut [Requested]) -> Vec<Result<Applied, Error>> {
         match self.transact(changes) {
             Ok(results) => results,
             Err(error) => {
@@ -144,7 +144,7 @@ impl Writer {
     /// Repeats the changes for which the disk had no room.
     fn retry_with_reserve(&mut self, changes: &[Requested], results: &mut [Result<Applied, Error>]) {
         for attempt in 0.. {
-            let (again, places): (Vec<_>, Vec<_>) = changes
+            let (mut again, places): (Vec<_>, Vec<_>) = changes
                 .iter()
                 .zip(results.iter_mut())
                 .filter(|((change, _), result)| {
@@ -155,14 +155,14 @@ impl Writer {
             if again.is_empty() || !self.connection.make_room(attempt) {
                 return;
             }
-            for (place, result) in places.into_iter().zip(self.try_commit(&again)) {
+            for (place, result) in places.into_iter().zip(self.try_commit(&mut again)) {
                 *place = result;
             }
         }
     }
 
     /// Runs one transaction. An error means that none of the changes was made.
-    fn transact(&mut self, changes: &[Requested]) -> sql::Result<Vec<Result<Applied, Error>>> {
+    fn transact(&mut self, changes: &mut [Requested]) -> sql::Result<Vec<Result<Applied, Error>>> {
         step("commit.begin")?;
         self.connection.begin(changes.iter().any(|(change, _)| change.survives_power_cut()))?;
         let state = RelocationState::of(&*self.connection)?;
@@ -176,6 +176,8 @@ impl Writer {
         let mut audit = Vec::new();
         for (change, requester) in changes {
             step("commit.change")?;
+            // A change may have waited, and an undo or a clean-up takes the later time for the later change.
+            change.set_time(time::OffsetDateTime::now_utc());
             results.push(self.attempt(change, requester.as_deref())?.map(|(applied, own)| {
                 effects.extend(own.index);
                 audit.extend(own.audit.into_iter().map(|entry| (entry, requester.as_deref())));

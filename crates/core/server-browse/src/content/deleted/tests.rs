@@ -21,6 +21,7 @@ fn row(content: &str, tag: &str, second: i64) -> Deleted {
         bytes: 10,
         is_taken: false,
         is_lost: false,
+        is_platform: false,
     }
 }
 

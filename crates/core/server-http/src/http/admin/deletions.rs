@@ -41,7 +41,7 @@ struct Found {
 enum Purpose {
     Undo,
     /// Also finds deletions whose content is lost. They keep their other blobs, and come back with an upload of the
-    /// lost ones.
+    /// lost ones. It finds the platforms of deleted indexes too.
     Drop,
 }
 
@@ -223,7 +223,7 @@ async fn find(
             let (mut rows, is_partial) =
                 gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
             rows.retain(|row| since.is_none_or(|since| row.at >= since) || row.principal == by.name());
-            rows.retain(|row| !row.is_lost || purpose == Purpose::Drop);
+            rows.retain(|row| !(row.is_lost || row.is_platform) || purpose == Purpose::Drop);
             rows.retain(|row| row.tag.as_ref().is_none_or(|tag| !gateway.access.is_settings(&stored, tag)));
             found.all.extend(named(&place, rows));
             found.is_partial |= is_partial;
