@@ -174,7 +174,7 @@ impl Writer {
         let mut effects = HashMap::new();
         let mut results = Vec::with_capacity(changes.len());
         let mut audit = Vec::new();
-        for (change, requester) in changes {
+        for (change, requester) in &mut *changes {
             step("commit.change")?;
             // A change may have waited, and an undo or a clean-up takes the later time for the later change.
             change.set_time(time::OffsetDateTime::now_utc());
