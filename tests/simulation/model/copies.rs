@@ -54,6 +54,8 @@ impl Model {
             skip_if(is_blocked || room(0) != Ok(true))?;
             skip_if(self.check_not_hiding(target, item).is_err())?;
         }
+        // A guard judges what is copied, and the target may have the blocked platform of an index already.
+        skip_if(is_blocked && self.at(target).platforms_of(artifact.build).next().is_some())?;
         refuse_if(is_blocked, Rule::Guard)?;
         let is_latest = self.moves_latest([source, target], item);
         if is_latest && self.at(target).latest.contains_key(&item.0) {

@@ -42,7 +42,11 @@ impl Model {
         let is_meant = |file: &Artifact| file.has(item) && !file.is_fetched;
         // Forgetting or purging what is deleted already is no deletion.
         if self.at(repo).own(item).is_some() {
+            // Each Python project is stored by itself.
+            let mut apart = self.at(repo).leftovers.clone();
+            apart.retain(|blob| repo.0 == Kind::Pypi && blob.item.is_some_and(|its| its.0 != item.0));
             self.free_leftovers(repo);
+            self.at_mut(repo).leftovers.extend(apart);
         }
         let repository = self.at_mut(repo);
         match how {

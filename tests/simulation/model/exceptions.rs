@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::orders::{Outcome, Played};
+use super::orders::Outcome;
 use super::repository::{Artifact, Repository};
 use super::{Model, Verdict, quota};
 use crate::generate::touched;
@@ -30,7 +30,11 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
             (bypasses_format && has_stored_index) || is_cleaned_up
         }
         // `operating/backup.md`: after a restore, each plugin brings itself in line with the registry.
-        Step::Operate(operation) => operation == Operation::Restore,
+        // `reference/formats/rpm.md`: replaced lists go in the background, and so does what a clean-up finds after a wait.
+        Step::Operate(operation) => {
+            let changes_rpms = matches!(operation, Operation::Wait { .. } | Operation::Apply);
+            operation == Operation::Restore || (changes_rpms && before.kinds.contains(&Kind::Yum))
+        }
         Step::Look(..) | Step::Set(..) | Step::Overlap(_) | Step::Interrupt(_) => false,
     }
 }
@@ -75,6 +79,7 @@ pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
     };
     let is_undone = match (change, other) {
         (Change::Snapshot { .. }, Change::DeleteSnapshot) => true,
+        (Change::DeleteRepository, _) => other.adds(),
         (Change::Publish(item, _), Change::Delete(deleted, _)) => repo.0 == Kind::Yum && item == deleted,
         (Change::Publish(..), Change::DeleteRepository) => repo.0 == Kind::Yum,
         _ => false,
@@ -82,7 +87,7 @@ pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
     is_undone && its == repo
 }
 
-/// The same section: `--forever` deletes and then drops. It fails if the content comes back in between.
+/// The same section: `--forever` deletes and then drops. Content that comes back in between stays.
 pub(super) fn without_drop(action: Action, other: Action) -> Option<Action> {
     let (Action::Change(who, repo, change), Action::Change(.., other)) = (action, other) else { return None };
     let plain = if let Change::Delete(item, Deleting::Forever) = change {
@@ -96,17 +101,15 @@ pub(super) fn without_drop(action: Action, other: Action) -> Option<Action> {
 }
 
 /// The same section: the deletion of a plain file spares content that has overwritten it meanwhile.
-pub(super) fn may_spare_newer(action: Action, other: &Played) -> bool {
+pub(super) fn may_spare_newer(action: Action, other: Action) -> bool {
     let (
         Action::Change(_, repo @ Repo(Kind::Static, _), Change::Delete(item, _)),
         Action::Change(.., change),
-    ) = (action, other.action)
+    ) = (action, other)
     else {
         return false;
     };
-    change.adds()
-        && matches!(other.outcome, Outcome::Accepted)
-        && touched(other.action.step()) == (Some(repo), Some(item))
+    change.adds() && touched(other.step()) == (Some(repo), Some(item))
 }
 
 /// The same section: a setting can stop a snapshot halfway, which then waits for its repetition.
@@ -204,6 +207,13 @@ pub(super) fn is_judged_once_stored(kind: Kind) -> bool {
 }
 
 impl Model {
+    /// For [`without_drop`]: it may still have dropped what was deleted before.
+    pub(super) fn doubt_earlier_deletions(&mut self, deletion: Action) {
+        if let Action::Change(_, repo, _) = deletion {
+            self.at_mut(repo).deleted.iter_mut().for_each(|deletion| deletion.is_kept = false);
+        }
+    }
+
     /// `reference/formats.md`, "uses": a core may not know that an image was pulled.
     pub(super) fn depends_on_use(&self, step: Step) -> bool {
         let cleans_up =

@@ -115,12 +115,15 @@ impl Model {
             {
                 readings.push(self.after(*action, &Outcome::Accepted));
             }
-            if matches!(outcome, Outcome::Refused)
-                && let Some(deletion) = others().find_map(|other| exceptions::without_drop(*action, other))
+            let accepted = played.iter().filter(|other| matches!(other.outcome, Outcome::Accepted));
+            if let Some(deletion) =
+                accepted.clone().find_map(|other| exceptions::without_drop(*action, other.action))
             {
-                readings.push(self.after(deletion, &Outcome::Accepted));
+                let mut doubtful = self.clone();
+                doubtful.doubt_earlier_deletions(deletion);
+                readings.push(doubtful.after(deletion, &Outcome::Accepted));
             }
-            if played.iter().any(|other| exceptions::may_spare_newer(*action, other)) {
+            if accepted.clone().any(|other| exceptions::may_spare_newer(*action, other.action)) {
                 readings.push(Ok(self.clone()));
             }
             for reading in readings {
