@@ -196,6 +196,12 @@ pub trait Format: Send + Sync + 'static {
         self.check_names().map_or(Ok(()), |check| check(new, present))
     }
 
+    /// Whether clients take two different texts for one version.
+    #[doc(hidden)]
+    fn is_same_version(&self, _one: &str, _other: &str) -> bool {
+        false
+    }
+
     /// The part of [`check`](Self::check) that needs no facts, so that it also holds for an undo and a push to `/v2`.
     #[doc(hidden)]
     fn check_names(&self) -> Option<NameCheck> {

@@ -1,5 +1,6 @@
 //! Groups of images, and what a cache of images can do: go offline, wait, and have an image blocked.
 
+use gossamer_test_stores::{Reply, Upstream};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci;
 use reqwest::{Method, StatusCode};
@@ -8,6 +9,8 @@ use serde_json::json;
 use super::images::{image, tags};
 use super::lifecycle::{refuses, run};
 use crate::teams::Person;
+
+const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
 /// Sets the cache `hub`, which asks a new core at each pull, and the group `all` of `shop` and `hub`.
 async fn add_upstream(run: impl Fn(&str) -> String) -> TestMesh {
@@ -75,6 +78,40 @@ async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_serv
     run(&mesh, "repo delete shop/web --yes");
     assert_eq!(pulled(&mesh, "all/web:1").await, "404");
     refuses(&mesh, "repo set shop --include hub", "would hide shop/base");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_two_members_that_have_begun_an_upload_only_the_first_to_finish_gets_the_name() {
+    let mesh = crate::core().await;
+    run(&mesh, "repo set all --include shop --include web");
+    let mut uploads = Vec::new();
+    for member in ["shop", "web"] {
+        let begun =
+            mesh.request(Method::POST, &format!("/v2/{member}/app/blobs/uploads/")).send().await.unwrap();
+        uploads.push(begun.headers()["location"].to_str().unwrap().to_owned());
+    }
+    for (upload, expected) in uploads.iter().zip([201, 409]) {
+        let path = format!("{upload}?digest={}", oci::digest(b"layer"));
+        assert_eq!(mesh.request(Method::PUT, &path).body("layer").send().await.unwrap().status(), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_that_is_pushed_during_its_first_pull_is_the_members() {
+    let (mesh, upstream) = (crate::core().await, Upstream::start());
+    run(&mesh, &format!("repo set hub --upstream {}", upstream.url("")));
+    run(&mesh, "repo set all --include shop --include hub --upload-to shop");
+    let index = json!({ "schemaVersion": 2, "mediaType": INDEX, "manifests": [] });
+    upstream.put_reply("v2/app/manifests/1", Reply::ok(index.to_string()).header("content-type", INDEX));
+    upstream.handle(|_, usual| usual.hang());
+    let pushing = async {
+        upstream.until_asked("v2/app/manifests/1", 1).await;
+        let own = mesh.push("all/app", "1", &image("own")).await;
+        upstream.recover();
+        own
+    };
+    let (first, own) = tokio::join!(pulled(&mesh, "all/app:1"), pushing);
+    assert_eq!([first, pulled(&mesh, "all/app:1").await], [own.as_str(); 2]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -184,7 +184,11 @@ impl Model {
                 then.live.iter().any(|image| then.is_listed(image.build) && now.image(image.build).is_none()),
             )?;
             // Such a restore fails for that package, and brings the rest.
-            let hides = |item| self.would_hide(repo, item) || self.may_replace_served(repo, item);
+            let hides = |item: Item| {
+                self.check_one_source(repo, item.0).is_err()
+                    || self.would_hide(repo, item)
+                    || self.may_replace_served(repo, item)
+            };
             skip_if(then.live.iter().any(|file| !file.is_fetched && hides(file.item())))?;
             let would_move = |tag: Item| {
                 then.own(tag).zip(now.own(tag)).is_some_and(|(then, now)| then.build != now.build)

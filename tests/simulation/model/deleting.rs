@@ -166,6 +166,9 @@ impl Model {
             refuse_if(present.build != artifact.build, Rule::Newer)?;
             return Err(Verdict::Skip);
         }
+        if !artifact.is_fetched {
+            self.check_one_source(repo, item.0)?;
+        }
         refuse_if(!artifact.is_fetched && self.would_hide(repo, item), Rule::Hides)?;
         skip_if(!artifact.is_fetched && self.may_replace_served(repo, item))?;
         let is_taken = repository.contradicts(item, artifact.build, artifact.is_fetched);

@@ -112,10 +112,23 @@ pub(super) fn may_spare_newer(action: Action, other: Action) -> bool {
     change.adds() && touched(other.step()) == (Some(repo), Some(item))
 }
 
-/// The same section: a setting can stop a snapshot halfway, which then waits for its repetition.
-pub(super) fn may_stop_snapshot(actions: &[Action]) -> bool {
+/// The same section: a setting can stop a snapshot or the deletion of a repository halfway, which then waits for its repetition.
+pub(super) fn may_stop_at_setting(actions: &[Action]) -> bool {
     let is_snapshot = |action: &Action| matches!(action, Action::Change(.., Change::Snapshot { .. }));
-    actions.iter().any(is_snapshot) && actions.iter().any(|action| matches!(action, Action::Set(..)))
+    let is_deletion = |action: &Action| {
+        matches!(action, Action::Change(.., Change::DeleteSnapshot | Change::DeleteRepository))
+    };
+    let is_setting = |action: &Action| matches!(action, Action::Set(..));
+    let changes_rights =
+        |action: &Action| matches!(action, Action::Set(_, Setting::Role(..) | Setting::Rule(..)));
+    (actions.iter().any(is_snapshot) && actions.iter().any(is_setting))
+        || (actions.iter().any(is_deletion) && actions.iter().any(changes_rights))
+}
+
+/// `operating/retention.md`: a clean-up follows an upload, so the next one may overwrite a plain file that it would delete.
+pub(super) fn may_outrun_clean_up(model: &Model, actions: &[Action]) -> bool {
+    let adds = |action: &&Action| matches!(action, Action::Change(_, repo @ Repo(Kind::Static, _), change) if change.adds() && model.rule_of(*repo).is_some());
+    actions.iter().filter(adds).count() > 1
 }
 
 /// `operating/deleting.md`: each undo of an overwritten file goes back once more.

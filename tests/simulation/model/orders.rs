@@ -34,7 +34,9 @@ impl Model {
         };
         let scopes: Vec<_> = actions.iter().filter_map(scope).collect();
         skip_if(scopes.iter().collect::<BTreeSet<_>>().len() < scopes.len())?;
-        skip_if(exceptions::may_stop_snapshot(&actions))?;
+        skip_if(
+            exceptions::may_stop_at_setting(&actions) || exceptions::may_outrun_clean_up(self, &actions),
+        )?;
         skip_if(actions.iter().any(|action| exceptions::frees_name_later(self, *action)))?;
         skip_if(actions.into_iter().any(exceptions::has_several_commits))?;
         Ok(true)

@@ -80,6 +80,11 @@ impl<'a> Holders<'a> {
         self.stored.contains(&candidate)
     }
 
+    /// Whether the group has recorded that the name comes from this member.
+    pub(crate) fn is_source(&self, member: &Candidate) -> bool {
+        self.source == Source::Member(member)
+    }
+
     /// Whether no upstream may be asked for the name.
     pub(crate) fn is_private(&self) -> bool {
         match self.choice() {
@@ -191,7 +196,7 @@ impl<'a> Holders<'a> {
     }
 
     async fn try_to_record(&self, member: &Candidate) -> Result<(), Error> {
-        if self.source == Source::Member(member) {
+        if self.is_source(member) {
             return Ok(());
         }
         self.write_record(place_of_source(self.candidates), member).await

@@ -57,9 +57,6 @@ pub trait Storage: Send + Sync + 'static {
     fn refusal<'a>(&'a self, repository: &'a str, files: &'a [File])
     -> BoxFuture<'a, Result<Option<String>>>;
 
-    /// Whether what a user has typed is another spelling of a version.
-    fn is_same_version(&self, typed: &str, version: &str) -> bool;
-
     fn fetched_part(&self, of: Cached<'_>) -> Result<RepositoryName>;
 
     fn fetched_file<'a>(&'a self, of: Cached<'a>, name: &'a str) -> BoxFuture<'a, Result<Option<Row>>>;

@@ -59,7 +59,7 @@ impl Shared {
             && versions.is_none_or(|versions| {
                 crate::rules::matches(versions, &file.version)
                     || file.is_of(versions)
-                    || self.storage().is_some_and(|storage| storage.is_same_version(versions, &file.version))
+                    || self.is_same_version(versions, &file.version)
             })
     }
 }

@@ -81,7 +81,7 @@ impl Shared {
     }
 
     pub(super) fn is_same_version(&self, one: &str, other: &str) -> bool {
-        one == other || self.storage().is_some_and(|storage| storage.is_same_version(one, other))
+        one == other || self.format.is_same_version(one, other)
     }
 
     pub(super) async fn own_names(&self, repository: &Repository) -> Result<Vec<String>> {

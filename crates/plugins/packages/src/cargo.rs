@@ -118,6 +118,10 @@ impl Format for Cargo {
         }])
     }
 
+    fn is_same_version(&self, one: &str, other: &str) -> bool {
+        names::without_build(one) == names::without_build(other)
+    }
+
     fn check_names(&self) -> Option<NameCheck> {
         Some(|new, present| {
             new.iter().try_for_each(|new| present.iter().try_for_each(|old| names::check_distinct(new, old)))

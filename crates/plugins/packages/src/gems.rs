@@ -116,6 +116,10 @@ impl Format for Gems {
     }
 
     /// Clients take `1.0` and `1.0.0` for the same version, so a lock file could get either.
+    fn is_same_version(&self, one: &str, other: &str) -> bool {
+        [one, other].into_iter().all(version::is_version) && version::rank(one) == version::rank(other)
+    }
+
     fn check_names(&self) -> Option<NameCheck> {
         Some(|new, present| {
             for File { package, version, .. } in new {

@@ -80,6 +80,10 @@ impl Format for Helm {
         publish::check_provenance(new, present)
     }
 
+    fn is_same_version(&self, one: &str, other: &str) -> bool {
+        names::is_same_version(one, other)
+    }
+
     fn check_names(&self) -> Option<NameCheck> {
         Some(names::check_distinct)
     }

@@ -140,6 +140,14 @@ impl Pypi {
 
     async fn untag(&self, place: &Place, tag: &Tag, afterwards: Afterwards) -> Result<bool, ClientError> {
         let reference = Reference::Tag(tag.clone());
-        deleted::delete(&self.context.registry, place.registry(), &reference, afterwards).await
+        let delete = || deleted::delete(&self.context.registry, place.registry(), &reference, afterwards);
+        for _ in 1..ATTEMPTS_MAX {
+            match delete().await {
+                // Another writer has yanked the file, or has deleted it and uploaded it again.
+                Err(error) if error.unmet().is_some() => {}
+                deleted => return deleted,
+            }
+        }
+        delete().await
     }
 }

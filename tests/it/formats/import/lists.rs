@@ -101,8 +101,10 @@ fn what_another_registry_may_not_have_listed_is_named_and_an_image_can_be_asked_
     let warnings = core.run(&["import", &quay.url("")])["warnings"].to_string();
     assert!(warnings.contains("what this login may read") && warnings.contains("@DIGEST"), "{warnings}");
     assert!(!has(&core, "shop/web", &pinned));
+    let signed = format!("{}.sig", pinned["digest"].as_str().unwrap().replace(':', "-"));
+    let signature = add(&quay, "shop/web", "signature", &[&signed]);
     let named = format!("shop/web:latest@{}", pinned["digest"].as_str().unwrap());
     assert_eq!(core.run(&["import", &quay.url(""), &named])["untagged"], 1);
-    assert!(has(&core, "shop/web", &pinned));
+    assert!(has(&core, "shop/web", &pinned) && has(&core, "shop/web", &signature));
     core.fails(&["import", &quay.url(""), &format!("shop/web@{}", digest(b"absent"))], 1, "404");
 }

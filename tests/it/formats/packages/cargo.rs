@@ -159,7 +159,11 @@ fn a_young_version_in_a_lock_file_is_withheld(world: &World) {
 
 fn public_crates_are_fetched_also_in_an_outage(world: &World) {
     mirror(world, "Mixed", "2.0.0+a", OLD);
-    world.sh("cd app; cargo add Mixed; cargo fetch");
+    world.sh("cd app; cargo add Mixed; cargo fetch; gossamer repo set cargo/shop --merge mixed");
+    let fork = packages::crate_archive("Mixed", "2.0.0+fork", "other content");
+    world.write("body", packages::cargo_publish("Mixed", "2.0.0+fork", &fork));
+    let upload = format!("curl -sS --fail-with-body -u x:$TOKEN -T body {URL}{TEAM}/api/v1/crates/new");
+    world.refuses(&upload, "replaces the upstream's version");
     source(world, "unreserved", "1.0.0", "");
     source(world, "acme_secret", "9.0.0", "");
 

@@ -68,7 +68,7 @@ impl Shared {
         Ok(warning)
     }
 
-    /// Why a version that is pushed to `/v2`, restored or undone would replace what builds get from an upstream. The
+    /// Why a version that is pushed to `/v2`, restored or undone would replace what builds get from another source. The
     /// answer names no group, since it is not known who asks.
     pub(in crate::host) async fn refusal_of_copy(
         self: &Arc<Self>,
@@ -90,6 +90,11 @@ impl Shared {
                          `gossamer repo set {} --reserve {package}`",
                         short(repository)
                     )));
+                }
+                for group in &groups {
+                    if group.keeps_from(repository, package).await? && self.binds(&group.repository, repository).await? {
+                        return Ok(Some(belongs_to_another("GROUP", repository, package)));
+                    }
                 }
             }
             match self.admit_versions(repository, package, files, &groups).await {
@@ -231,10 +236,7 @@ impl Shared {
         for group in groups {
             if as_plugin(group.keeps_from(repository, package)).await? {
                 let name = self.name_for_caller(&group.repository, repository).await?;
-                let reason = format!(
-                    "in {name}, {package} belongs to another member, or to a former one; `gossamer repo set {name} --assign {}={package}` changes that",
-                    short(repository)
-                );
+                let reason = belongs_to_another(name, repository, package);
                 // The publisher would install another's code under its own name.
                 if self.binds(&group.repository, repository).await? {
                     return Err(Error::conflict(reason));
@@ -377,6 +379,13 @@ impl Group {
         let assigned = member::assigned(&self.members, owner, &publishers, package);
         Ok(!assigned.iter().flatten().any(|member| member.repository == *publisher))
     }
+}
+
+fn belongs_to_another(group: &str, repository: &Repository, package: &str) -> String {
+    format!(
+        "in {group}, {package} belongs to another member, or to a former one; `gossamer repo set {group} --assign {}={package}` changes that",
+        short(repository)
+    )
 }
 
 /// None after an error that lasts. Such a group has no users to protect, and must not stop the uploads of others.

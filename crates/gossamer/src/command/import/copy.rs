@@ -12,7 +12,7 @@ use gossamer_egress::{
     MANIFEST_TYPES, RemoteRegistry, SendError, Status, is_manifest_type, read_error, read_manifest,
 };
 use gossamer_oci::push::Step;
-use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest};
+use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest, Tag, attachments};
 use gossamer_server::api::PUSHED_HEADER;
 use gossamer_settings::calls::DOCUMENT_HEADER;
 use gossamer_settings::stub::is_stub;
@@ -183,11 +183,41 @@ impl<'a> Copier<'a> {
 
     /// Copies an image to which no tag leads.
     pub(super) async fn untagged(&self, repository: &str, digest: Digest) -> anyhow::Result<Outcome> {
+        Ok(self.walk_from(repository, digest).await?.0)
+    }
+
+    /// Copies an image without the rest of its repository, and so also the tags of its attachments, such as cosign's.
+    pub(super) async fn named(&self, repository: &str, digest: Digest) -> anyhow::Result<Outcome> {
+        let (outcome, visited) = self.walk_from(repository, digest).await?;
+        let names: HashSet<_> = visited.iter().map(attachments::name_of).collect();
+        let tags: Vec<String> =
+            match self.source.list(&self.there(repository, format_args!("tags/list")), "tags").await? {
+                Ok(tags) => tags,
+                Err(StatusCode::NOT_FOUND) => Vec::new(),
+                Err(status) => {
+                    anyhow::bail!("the source answers {status} for its tags, which may be signatures")
+                }
+            };
+        for tag in tags.iter().filter_map(|tag| tag.parse::<Tag>().ok()) {
+            if attachments::named_after(&tag).is_some_and(|name| names.contains(name)) {
+                let copied = self.tag(repository, tag.as_str(), None).await;
+                copied.with_context(|| format!("cannot copy its attachment {tag}"))?;
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// Also returns all manifests that belong to the image.
+    async fn walk_from(
+        &self,
+        repository: &str,
+        digest: Digest,
+    ) -> anyhow::Result<(Outcome, HashSet<Digest>)> {
         let is_here = self.digest_here(repository, &digest.to_string()).await?.is_some();
         let mut walk = Walk { copier: self, repository, whole: HashSet::new(), open: Vec::new() };
         walk.by_digest(digest, 0).await?;
         walk.related("").await?;
-        Ok(if is_here { Outcome::Present } else { Outcome::Copied })
+        Ok((if is_here { Outcome::Present } else { Outcome::Copied }, walk.whole))
     }
 
     /// Copies one manifest that a proxy has stored into a cache, with the blobs that the proxy can supply. Its

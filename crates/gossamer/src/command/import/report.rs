@@ -52,9 +52,8 @@ impl Item {
     ) -> anyhow::Result<Handled> {
         let (outcome, digest) = match self {
             Self::Entry(record) => (beskar::entry(copier, repository, record).await?, None),
-            Self::Untagged(digest) | Self::Named(digest) => {
-                (copier.untagged(repository, *digest).await?, None)
-            }
+            Self::Untagged(digest) => (copier.untagged(repository, *digest).await?, None),
+            Self::Named(digest) => (copier.named(repository, *digest).await?, None),
             Self::Tag(tag) if beskar::is_state(repository, tag) => {
                 (state(copier, repository, tag).await?, None)
             }

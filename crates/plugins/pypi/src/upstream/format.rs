@@ -57,6 +57,10 @@ impl Format for Simple {
         Ok(Box::new(super::compare_with_bound))
     }
 
+    fn is_same_version(&self, one: &str, other: &str) -> bool {
+        super::is_same_version(one, other)
+    }
+
     fn describing_files(&self) -> &'static [&'static str] {
         &[METADATA, ".whl", ".tar.gz", ".zip"]
     }

@@ -118,10 +118,6 @@ impl Storage for Stored {
         .boxed()
     }
 
-    fn is_same_version(&self, typed: &str, version: &str) -> bool {
-        super::is_same_version(typed, version)
-    }
-
     fn fetched_part(&self, of: Cached<'_>) -> Result<RepositoryName> {
         Ok(place(of.repository, of.package)?.upstream().clone())
     }

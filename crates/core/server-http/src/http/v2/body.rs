@@ -46,6 +46,10 @@ fn waits(headers: &HeaderMap) -> bool {
 // === impl RequestBody ===
 
 impl RequestBody {
+    pub(super) fn empty() -> Self {
+        Self { body: Body::empty(), owner: None }
+    }
+
     /// Reads the whole body. Fails if it is longer than `max` bytes.
     pub(super) async fn collect(mut self, max: usize) -> Result<Bytes, Failure> {
         let mut content = BytesMut::new();

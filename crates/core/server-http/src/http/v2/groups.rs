@@ -75,7 +75,6 @@ async fn read(
         return Err(Failure::Forbidden(reason));
     }
     let asked = if let Route::Manifest(_, reference) = &route { Some(reference) } else { None };
-    let is_manifest = asked.is_some();
     if let Some(layout) = image_names::layout(&call.parts.extensions)
         && image_groups::is_private_elsewhere(call.registry(), layout, &holders).await?
     {
@@ -88,10 +87,17 @@ async fn read(
         let reserved = if candidates.is_reserved { ", and no upstream is asked for it" } else { "" };
         return Err(Failure::Unknown(format!("no member of the group has {name}{reserved}")));
     };
+    let again = asked.map(|reference| Route::Manifest(name.clone(), reference.clone()));
     let response = read_from(call, name, &member.repository, route, body).await?;
-    if is_manifest && !call.is_dry_run() {
-        holders.record(member).await;
+    let Some(again) = again.filter(|_| !call.is_dry_run() && !holders.is_source(member)) else {
+        return Ok(response);
+    };
+    // A member may have published the name while the upstream was asked. From now on, the stored image prevents that.
+    let holders = Holders::read(call.registry(), candidates).await?;
+    if member.is_cache && holders.is_private() {
+        return Box::pin(read(call, (name, candidates), again, RequestBody::empty())).await;
     }
+    holders.record(member).await;
     Ok(response)
 }
 

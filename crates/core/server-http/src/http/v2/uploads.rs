@@ -25,11 +25,7 @@ pub(super) async fn start(
     if *call.method() != Method::POST {
         return Err(Failure::MethodNotAllowed { allow: "POST" });
     }
-    if Box::pin(super::filling::cache(call, repository)).await.is_some() {
-        call.require(Action::Push, repository).await?;
-    } else {
-        pushes::require_push_or_scanner(call, repository).await?;
-    }
+    require_upload(call, repository).await?;
     if let Some(digest) = call.query.get("mount") {
         let digest = digest.parse()?;
         if mount(call, repository, &digest).await? {
@@ -53,6 +49,13 @@ pub(super) async fn start(
         response.headers_mut().insert(GOSSAMER_HASH, value(Algorithm::Sha256));
     }
     Ok(response)
+}
+
+async fn require_upload(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
+    if Box::pin(super::filling::cache(call, repository)).await.is_some() {
+        return call.require(Action::Push, repository).await;
+    }
+    pushes::require_push_or_scanner(call, repository).await.map(drop)
 }
 
 /// Answers all requests about an upload that was started.
@@ -81,6 +84,8 @@ pub(super) async fn answer(
         }
         Method::PUT => {
             let upload = own(call, repository, id).await?;
+            // Only now does the blob join the repository, and the first one takes its name.
+            require_upload(call, &upload.repository).await?;
             let digest = call.query.get("digest").ok_or(Failure::NoDigest)?.parse()?;
             let span = span(call, &upload).await?;
             call.registry().finish(&upload, &digest, span, body).await?;
