@@ -219,6 +219,10 @@ impl Action {
         }
     }
 
+    pub fn change(self) -> Option<(Repo, Change)> {
+        if let Self::Change(_, repo, change) = self { Some((repo, change)) } else { None }
+    }
+
     pub fn step(self) -> Step {
         match self {
             Self::Change(who, repo, change) => Step::Change(who, repo, change),

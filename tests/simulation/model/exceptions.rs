@@ -112,23 +112,39 @@ pub(super) fn may_spare_newer(action: Action, other: Action) -> bool {
     change.adds() && touched(other.step()) == (Some(repo), Some(item))
 }
 
-/// The same section: a setting can stop a snapshot or the deletion of a repository halfway, which then waits for its repetition.
+/// The same section: a setting can stop a command of several changes halfway, which then waits for its repetition.
 pub(super) fn may_stop_at_setting(actions: &[Action]) -> bool {
-    let is_snapshot = |action: &Action| matches!(action, Action::Change(.., Change::Snapshot { .. }));
-    let is_deletion = |action: &Action| {
-        matches!(action, Action::Change(.., Change::DeleteSnapshot | Change::DeleteRepository))
+    let changes = || actions.iter().filter_map(|action| action.change()).map(|(_, change)| change);
+    let is_snapshot = |change| matches!(change, Change::Snapshot { .. });
+    let is_deletion = |change| {
+        matches!(
+            change,
+            Change::DeleteSnapshot
+                | Change::DeleteRepository
+                | Change::Forget(_)
+                | Change::Delete(_, Deleting::Forget | Deleting::Forever)
+                | Change::DeleteImage { is_forever: true, .. }
+        )
     };
     let is_setting = |action: &Action| matches!(action, Action::Set(..));
     let changes_rights =
         |action: &Action| matches!(action, Action::Set(_, Setting::Role(..) | Setting::Rule(..)));
-    (actions.iter().any(is_snapshot) && actions.iter().any(is_setting))
-        || (actions.iter().any(is_deletion) && actions.iter().any(changes_rights))
+    (changes().any(is_snapshot) && actions.iter().any(is_setting))
+        || (changes().any(is_deletion) && actions.iter().any(changes_rights))
 }
 
-/// `operating/retention.md`: a clean-up follows an upload, so the next one may overwrite a plain file that it would delete.
+/// `operating/retention.md`: a clean-up follows an upload, so another action can come between the two. That matters if
+/// it deletes, changes the rule, or overwrites a plain file.
 pub(super) fn may_outrun_clean_up(model: &Model, actions: &[Action]) -> bool {
-    let adds = |action: &&Action| matches!(action, Action::Change(_, repo @ Repo(Kind::Static, _), change) if change.adds() && model.rule_of(*repo).is_some());
-    actions.iter().filter(adds).count() > 1
+    let changes = || actions.iter().filter_map(|action| action.change());
+    let is_cleaned_up = |(repo, change): &(Repo, Change)| {
+        change.adds() && repo.0 != Kind::Image && repo.1 != Place::Follower && model.rule_of(*repo).is_some()
+    };
+    let sets_rule = actions.iter().any(|action| matches!(action, Action::Set(_, Setting::Keep(..))));
+    changes().filter(is_cleaned_up).any(|(repo, _)| {
+        let beside = || changes().filter(|(other, _)| *other == repo).map(|(_, change)| change);
+        sets_rule || beside().any(Change::deletes) || (repo.0 == Kind::Static && beside().count() > 1)
+    })
 }
 
 /// `operating/deleting.md`: each undo of an overwritten file goes back once more.
