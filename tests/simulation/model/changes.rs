@@ -16,6 +16,8 @@ impl Model {
             self.need(who, &[Right::Pull], repo)?;
             // The model does not know what the group's own guard does to an upload, or whose blobs it shows to a pusher.
             skip_if(self.has_image_blocks(repo))?;
+            // The group refuses a name whose source has left, and the model cannot tell which that was.
+            skip_if(repo.0 == Kind::Image && self.has_lost_image_member)?;
             return self.judge_change(who, member, change);
         }
         let is_about_snapshot = matches!(change, Change::Snapshot { .. } | Change::DeleteSnapshot);

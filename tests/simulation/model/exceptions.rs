@@ -40,8 +40,15 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
 }
 
 /// `reference/storage.md`, "Requests at the same time": these are several changes, between which others can come.
-pub(super) fn has_several_commits(action: Action) -> bool {
+pub(super) fn has_several_commits(model: &Model, action: Action) -> bool {
     let Action::Change(_, repo, change) = action else { return false };
+    // Such a promotion copies only attachments, whose subject may go meanwhile.
+    if let Change::Promote { from, item, .. } = change {
+        let [source, target] = [repo.beside(from), repo].map(|it| model.at(it).own(item));
+        return source
+            .zip(target)
+            .is_some_and(|(source, target)| source.build == target.build && !source.attachments.is_empty());
+    }
     // The client of an attachment asks for its subject first, and a version of Maven is two uploads.
     matches!(change, Change::Restore { .. } | Change::Attach(..))
         || (repo.0 == Kind::Maven && matches!(change, Change::Publish(..)))
@@ -236,6 +243,11 @@ pub(super) fn is_judged_once_stored(kind: Kind) -> bool {
 }
 
 impl Model {
+    /// `reference/admin-api.md`: a setting is in force at the other cores within two seconds.
+    pub(super) fn may_be_unknown_yet(&self, action: Action) -> bool {
+        self.has_two_cores && matches!(action, Action::Set(..))
+    }
+
     /// For [`without_drop`]: it may still have dropped what was deleted before.
     pub(super) fn doubt_earlier_deletions(&mut self, deletion: Action) {
         if let Action::Change(_, repo, _) = deletion {

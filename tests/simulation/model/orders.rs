@@ -38,7 +38,7 @@ impl Model {
             exceptions::may_stop_at_setting(&actions) || exceptions::may_outrun_clean_up(self, &actions),
         )?;
         skip_if(actions.iter().any(|action| exceptions::frees_name_later(self, *action)))?;
-        skip_if(actions.into_iter().any(exceptions::has_several_commits))?;
+        skip_if(actions.iter().any(|action| exceptions::has_several_commits(self, *action)))?;
         Ok(true)
     }
 
@@ -100,7 +100,9 @@ impl Model {
             return results.push(Ok(self.clone()));
         }
         for (position, Played { action, outcome, after }) in played.iter().enumerate() {
-            if done.contains(&position) || !(0..*after).all(|earlier| done.contains(&earlier)) {
+            let is_due =
+                |earlier: usize| done.contains(&earlier) || self.may_be_unknown_yet(played[earlier].action);
+            if done.contains(&position) || !(0..*after).all(is_due) {
                 continue;
             }
             done.push(position);
