@@ -29,7 +29,7 @@ pub(super) fn router() -> Router<Arc<Shared>> {
 
 async fn name(
     State(host): State<Arc<Shared>>,
-    Json(NameQuery { repository, package, version, files }): Json<NameQuery>,
+    Json(NameQuery { repository, package, version, files, is_returning }): Json<NameQuery>,
 ) -> Result<Json<NameAnswer>, Failure> {
     // Such a name has neither an upstream nor a group.
     let Ok(repository) = host.repository(&repository) else { return Ok(Json(NameAnswer::default())) };
@@ -40,7 +40,7 @@ async fn name(
     };
     let files: Vec<_> = files.into_iter().map(arriving).collect();
     let attempt = Attempt::begin();
-    let refusal = attempt.clone().scope(host.refusal_of_copy(&repository, &files)).await?;
+    let refusal = attempt.clone().scope(host.refusal_of_copy(&repository, &files, is_returning)).await?;
     let read = attempt.condition();
     Ok(Json(NameAnswer {
         refusal,

@@ -59,7 +59,7 @@ impl Shared {
             && versions.is_none_or(|versions| {
                 crate::rules::matches(versions, &file.version)
                     || file.is_of(versions)
-                    || self.is_same_version(versions, &file.version)
+                    || (self.is_embedded() && self.is_same_version(versions, &file.version))
             })
     }
 }

@@ -54,6 +54,8 @@ pub struct NameQuery {
     pub version: String,
     /// The names of its files, each with its content. An undo states none, since the repository has had that.
     pub files: Vec<(String, Option<Digest>)>,
+    /// Whether an undo or a restore brings it back.
+    pub is_returning: bool,
 }
 
 /// The answer to a [`NameQuery`].

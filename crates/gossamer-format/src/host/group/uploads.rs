@@ -74,6 +74,7 @@ impl Shared {
         self: &Arc<Self>,
         repository: &Repository,
         files: &[File],
+        is_returning: bool,
     ) -> Result<Option<String>> {
         let Some(package) = files.first().map(|file| file.package.as_str()) else { return Ok(None) };
         as_plugin(async {
@@ -91,7 +92,9 @@ impl Shared {
                         short(repository)
                     )));
                 }
-                for group in &groups {
+                // An import may bring a contested name in any order, and the group's record then decides.
+                let binding = if is_returning { &groups[..] } else { &[] };
+                for group in binding {
                     if group.keeps_from(repository, package).await? && self.binds(&group.repository, repository).await? {
                         return Ok(Some(belongs_to_another("GROUP", repository, package)));
                     }

@@ -12,7 +12,7 @@ use gossamer_egress::{
     MANIFEST_TYPES, RemoteRegistry, SendError, Status, is_manifest_type, read_error, read_manifest,
 };
 use gossamer_oci::push::Step;
-use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest, Tag, attachments};
+use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest, attachments};
 use gossamer_server::api::PUSHED_HEADER;
 use gossamer_settings::calls::DOCUMENT_HEADER;
 use gossamer_settings::stub::is_stub;
@@ -27,6 +27,9 @@ use crate::command::transfer::{self, digest};
 
 /// How deep indexes and referrers may be nested.
 const DEPTH_MAX: u8 = 16;
+
+/// Of cosign's tags, and of the index that lists referrers in a registry without their API.
+const ATTACHMENT_ENDINGS: [&str; 4] = [".sig", ".att", ".sbom", ""];
 
 pub(super) struct Copier<'a> {
     pub(super) source: Rc<RemoteRegistry>,
@@ -188,20 +191,16 @@ impl<'a> Copier<'a> {
 
     /// Copies an image without the rest of its repository, and so also the tags of its attachments, such as cosign's.
     pub(super) async fn named(&self, repository: &str, digest: Digest) -> anyhow::Result<Outcome> {
-        let (outcome, visited) = self.walk_from(repository, digest).await?;
-        let names: HashSet<_> = visited.iter().map(attachments::name_of).collect();
-        let tags: Vec<String> =
-            match self.source.list(&self.there(repository, format_args!("tags/list")), "tags").await? {
-                Ok(tags) => tags,
-                Err(StatusCode::NOT_FOUND) => Vec::new(),
-                Err(status) => {
-                    anyhow::bail!("the source answers {status} for its tags, which may be signatures")
+        let (mut outcome, visited) = self.walk_from(repository, digest).await?;
+        for subject in visited.iter().map(attachments::name_of) {
+            for tag in ATTACHMENT_ENDINGS.map(|ending| format!("{subject}{ending}")) {
+                if self.manifest(Method::HEAD, repository, &tag).await?.status() == StatusCode::NOT_FOUND {
+                    continue;
                 }
-            };
-        for tag in tags.iter().filter_map(|tag| tag.parse::<Tag>().ok()) {
-            if attachments::named_after(&tag).is_some_and(|name| names.contains(name)) {
-                let copied = self.tag(repository, tag.as_str(), None).await;
-                copied.with_context(|| format!("cannot copy its attachment {tag}"))?;
+                let copied = self.tag(repository, &tag, None).await;
+                if copied.with_context(|| format!("cannot copy its attachment {tag}"))?.0 == Outcome::Kept {
+                    outcome = Outcome::Kept;
+                }
             }
         }
         Ok(outcome)

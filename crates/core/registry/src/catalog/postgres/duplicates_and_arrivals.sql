@@ -10,6 +10,7 @@ CREATE TABLE arrivals (
     part     TEXT COLLATE "C" NOT NULL,
     sequence BIGINT NOT NULL,
     request  BIGINT NOT NULL,
+    of_other BIGINT NOT NULL DEFAULT 0,
     PRIMARY KEY (package, part)
 );
 CREATE INDEX arrivals_by_sequence ON arrivals (sequence);

@@ -12,6 +12,8 @@ CREATE TABLE arrivals (
     part     TEXT    NOT NULL,
     sequence INTEGER NOT NULL,
     request  INTEGER NOT NULL,
+    -- The last such event of any other request.
+    of_other INTEGER NOT NULL DEFAULT 0,
     PRIMARY KEY (package, part)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX arrivals_by_sequence ON arrivals (sequence);

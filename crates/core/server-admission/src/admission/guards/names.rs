@@ -16,6 +16,7 @@ impl Guards {
         part: &RepositoryName,
         (package, version): (&str, &str),
         files: Vec<(String, Option<Digest>)>,
+        is_returning: bool,
     ) -> Result<NameAnswer, Problem> {
         let Some(format) = part.plugin() else { return Ok(NameAnswer::default()) };
         let query = NameQuery {
@@ -23,6 +24,7 @@ impl Guards {
             package: package.to_owned(),
             version: version.to_owned(),
             files,
+            is_returning,
         };
         let answer = self.formats.ask(&format, NAME_PATH, json!(query).to_string().into()).await;
         let cause = match answer.map(|answer| serde_json::from_slice(&answer)) {

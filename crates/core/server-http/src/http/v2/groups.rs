@@ -75,9 +75,7 @@ async fn read(
         return Err(Failure::Forbidden(reason));
     }
     let asked = if let Route::Manifest(_, reference) = &route { Some(reference) } else { None };
-    if let Some(layout) = image_names::layout(&call.parts.extensions)
-        && image_groups::is_private_elsewhere(call.registry(), layout, &holders).await?
-    {
+    if is_private_elsewhere(call, &holders).await? {
         return Err(Failure::Unknown(format!(
             "no upstream is asked for {name}, since its other spelling is published or reserved"
         )));
@@ -94,11 +92,16 @@ async fn read(
     };
     // A member may have published the name while the upstream was asked. From now on, the stored image prevents that.
     let holders = Holders::read(call.registry(), candidates).await?;
-    if member.is_cache && holders.is_private() {
+    if member.is_cache && (holders.is_private() || is_private_elsewhere(call, &holders).await?) {
         return Box::pin(read(call, (name, candidates), again, RequestBody::empty())).await;
     }
     holders.record(member).await;
     Ok(response)
+}
+
+async fn is_private_elsewhere(call: &Call<'_>, holders: &Holders<'_>) -> Result<bool, Failure> {
+    let Some(layout) = image_names::layout(&call.parts.extensions) else { return Ok(false) };
+    Ok(image_groups::is_private_elsewhere(call.registry(), layout, holders).await?)
 }
 
 async fn read_from(

@@ -26,7 +26,7 @@ pub(super) fn confirm(
         let name = package.as_str().as_bytes();
         if let Some(condition) = condition {
             let sql = "SELECT part FROM arrivals WHERE package = ?1 AND sequence > ?2
-                AND (part <> ?3 OR request <> ?4)";
+                AND (part <> ?3 OR request <> ?4 OR of_other > ?2)";
             batch.query(
                 sql,
                 params![name, signed(condition.since), part.as_str(), request],
@@ -37,7 +37,8 @@ pub(super) fn confirm(
             );
         }
         let sql = "INSERT INTO arrivals (package, part, sequence, request) VALUES (?1, ?2, (SELECT head FROM log), ?3)
-            ON CONFLICT (package, part) DO UPDATE SET sequence = excluded.sequence, request = excluded.request";
+            ON CONFLICT (package, part) DO UPDATE SET sequence = excluded.sequence, request = excluded.request,
+                of_other = CASE WHEN arrivals.request = excluded.request THEN arrivals.of_other ELSE arrivals.sequence END";
         batch.execute(sql, params![name, part.as_str(), request]);
     }
     let later = batch.run(connection)?;

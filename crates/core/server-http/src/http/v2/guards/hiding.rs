@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Error;
+use gossamer_registry::clean_up::calls::RESTORED_HEADER;
 use gossamer_registry::premises::{self, NoRival};
 use gossamer_server_base::warn;
 use gossamer_server_gateway::admission::Admission;
@@ -32,6 +33,7 @@ pub(super) async fn require_nothing_hidden(
         return Ok(());
     }
     let mut all_holders = Vec::new();
+    let mut rivals = Vec::new();
     for candidates in &in_groups {
         let holders = Holders::read(call.registry(), candidates).await?;
         if holders.is_taken_from(repository) {
@@ -46,13 +48,15 @@ pub(super) async fn require_nothing_hidden(
         for other in layout.other_spellings(candidates) {
             let holders = Holders::read(call.registry(), &other).await?;
             require_no_cache_hidden(call, layout, (&other, &holders), repository).await?;
+            let empty =
+                other.all.iter().filter(|it| it.is_cache && !other.allows_hiding && !holders.is_stored(it));
+            rivals.extend(empty.map(|it| it.repository.clone()));
         }
         all_holders.push(holders);
     }
     if call.is_dry_run() {
         return Ok(());
     }
-    let mut rivals = Vec::new();
     for (candidates, holders) in in_groups.iter().zip(&all_holders).filter(|(it, _)| !it.allows_hiding) {
         let absent =
             candidates.all.iter().filter(|it| !holders.is_stored(it) && it.repository != *repository);
@@ -82,7 +86,9 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
     }
     let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
     let since = call.registry().events_head().borrow().get();
-    let answer = Box::pin(admission.guards().refusal_of_name(part, release, files)).await;
+    let is_undo = files.iter().all(|(name, content)| !name.is_empty() && content.is_none());
+    let is_returning = is_undo || call.headers().contains_key(RESTORED_HEADER);
+    let answer = Box::pin(admission.guards().refusal_of_name(part, release, files, is_returning)).await;
     let answer = answer.map_err(|problem| Failure::NotYet(problem.detail().to_owned()))?;
     let repositories = answer.rivals.into_iter().collect();
     // One user's pushes count as one request, or the files of an import would keep each other out.
