@@ -154,7 +154,7 @@ fn steps_among(manifests: u32) -> [u64; 3] {
         Change::DeleteRepository { repository: name("a"), stamp: stamp() },
     ]
     .map(|change| {
-        writer.transact(&[(change, None)]).unwrap().remove(0).unwrap();
+        writer.transact(&mut [(change, None)]).unwrap().remove(0).unwrap();
         steps.swap(0, Ordering::Relaxed)
     });
     [rebuilding, one, all / u64::from(manifests)]
