@@ -21,7 +21,8 @@ fn an_owner_gets_out_of_the_quota_and_undoes_the_deletion_of_a_package_and_a_sig
         owner repo set shop/app --require-signature release.pub; build $HERE/shop/app:1; signed sign release $HERE/shop/app:1
         publish 1.0.0; publish 1.1.0");
     world.refuses("publish 1.2.0", "quota");
-    world.sh("admin team set shop --quota 80KiB
+    // The image and two versions exceed this. Two deleted ones do not, or they would be given up at any moment.
+    world.sh("admin team set shop --quota 100KiB
         npm dist-tag add ui@1.0.0 stable; npm deprecate ui@1.0.0 old; owner repo keep npm/shop 5
         owner package delete npm/shop ui; publish 1.2.0");
     world.refuses("owner repo undo npm/shop ui", "quota");

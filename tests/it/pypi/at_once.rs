@@ -48,6 +48,8 @@ async fn an_undo_brings_back_no_second_spelling() {
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_uploads_nor_their_undo_leave_a_page_for_each_version() {
     const VERSIONS: usize = 30;
+    // The present page, the replaced ones that are kept, and the list of projects.
+    const PAGES_MAX: usize = 11;
     let mesh = core().await.plugin("pypi").await;
     for version in 0..VERSIONS {
         publish(&mesh, &Distribution::wheel("demo", &format!("1.{version}"), &[])).await;
@@ -55,12 +57,13 @@ async fn neither_uploads_nor_their_undo_leave_a_page_for_each_version() {
     // Each version has a wheel and its metadata, and each page has two forms.
     let pages = || (count_files(&mesh.path("core/registry/blobs")) - 2 * VERSIONS) / 2;
     let after_uploads = pages();
-    assert!(after_uploads <= 11, "{after_uploads}");
+    assert!(after_uploads <= PAGES_MAX, "{after_uploads}");
 
     tool::run(mesh.command().args(["repo", "delete", "pypi/team", "--yes"]));
     tool::run(mesh.command().args(["repo", "undo", "pypi/team", "*"]));
     until_listed(&mesh, "demo", VERSIONS).await;
-    assert!(pages() < after_uploads + VERSIONS / 4, "{after_uploads} {}", pages());
+    // The pages of the deleted repository stay too.
+    assert!(pages() <= after_uploads + PAGES_MAX, "{after_uploads} {}", pages());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -129,8 +129,9 @@ fn own_crates_are_published_built_found_and_yanked(world: &World) {
 
     world.sh("gossamer package delete cargo/shop acme_parser --forget");
     world.sh(&publish("acme-parser-2.0.0"));
-    world
-        .refuses("gossamer repo undo cargo/shop 'acme*@1.0.0*'", "another spelling of the crate acme-parser");
+    let undo = "gossamer repo undo cargo/shop 'acme*@1.0.0*'";
+    world.refuses(undo, "another spelling of the crate acme-parser");
+    world.sh(&format!("gossamer package delete cargo/shop acme_parser --forget; {undo}"));
 }
 
 fn rights_are_checked(world: &World) {
