@@ -16,8 +16,10 @@ impl Model {
             self.need(who, &[Right::Pull], repo)?;
             // The model does not know what the group's own guard does to an upload, or whose blobs it shows to a pusher.
             skip_if(self.has_image_blocks(repo))?;
-            // The group refuses a name whose source has left, and the model cannot tell which that was.
-            skip_if(repo.0 == Kind::Image && self.has_lost_image_member)?;
+            // A group of images refuses a name that has another source, and the model cannot tell which that is.
+            let is_rival = |other: &Repo| other.0 == repo.0 && *other != member && self.at(*other).was_used;
+            let has_rival = self.has_lost_image_member || self.settings.members.iter().any(is_rival);
+            skip_if(repo.0 == Kind::Image && has_rival)?;
             return self.judge_change(who, member, change);
         }
         let is_about_snapshot = matches!(change, Change::Snapshot { .. } | Change::DeleteSnapshot);
