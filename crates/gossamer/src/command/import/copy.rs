@@ -28,7 +28,7 @@ use crate::command::transfer::{self, digest};
 /// How deep indexes and referrers may be nested.
 const DEPTH_MAX: u8 = 16;
 
-/// Of cosign's tags, and of the index that lists referrers in a registry without their API.
+/// What follows an image's digest in the tags of its attachments. The bare digest tags an index of referrers.
 const ATTACHMENT_ENDINGS: [&str; 4] = [".sig", ".att", ".sbom", ""];
 
 pub(super) struct Copier<'a> {
