@@ -119,7 +119,7 @@ impl Format for Cargo {
     }
 
     fn is_same_version(&self, one: &str, other: &str) -> bool {
-        names::without_build(one) == names::without_build(other)
+        names::is_same_version(one, other)
     }
 
     fn check_names(&self) -> Option<NameCheck> {

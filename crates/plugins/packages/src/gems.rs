@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
+use crate::spellings;
 use names::FullName;
 use release::{Release, Yank};
 use specification::Specification;
@@ -115,26 +116,12 @@ impl Format for Gems {
         release::with_yank(found, Release::of(&file).yanked)
     }
 
-    /// Clients take `1.0` and `1.0.0` for the same version, so a lock file could get either.
     fn is_same_version(&self, one: &str, other: &str) -> bool {
-        [one, other].into_iter().all(version::is_version) && version::rank(one) == version::rank(other)
+        version::is_same(one, other)
     }
 
     fn check_names(&self) -> Option<NameCheck> {
-        Some(|new, present| {
-            for File { package, version, .. } in new {
-                let is_respelled = |old: &&File| {
-                    old.version != *version && version::rank(&old.version) == version::rank(version)
-                };
-                if let Some(old) = present.iter().find(is_respelled) {
-                    return Err(Error::conflict(format!(
-                        "{package} {version} already exists as {}",
-                        old.version
-                    )));
-                }
-            }
-            Ok(())
-        })
+        Some(|new, present| spellings::check_distinct(new, present, version::is_same))
     }
 
     fn edit(&self, edit: &Value, files: &[File]) -> Result<Changes> {

@@ -8,6 +8,7 @@ mod helm;
 mod maven;
 mod npm;
 mod nuget;
+mod spellings;
 #[cfg(test)]
 mod tests;
 

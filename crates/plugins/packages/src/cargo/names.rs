@@ -67,6 +67,10 @@ pub(super) fn without_build(version: &str) -> &str {
     version.split('+').next().unwrap_or_default()
 }
 
+pub(super) fn is_same_version(one: &str, other: &str) -> bool {
+    without_build(one) == without_build(other)
+}
+
 /// Refuses a file that people or cargo would confuse with an older one of its package.
 pub(super) fn check_distinct(new: &File, old: &File) -> Result<()> {
     let (name, taken) = (Name::of(new), Name::of(old));
@@ -74,7 +78,7 @@ pub(super) fn check_distinct(new: &File, old: &File) -> Result<()> {
         return Err(Error::conflict(format!("{name} is another spelling of the crate {taken}")));
     }
     let (new, old) = (&new.version, &old.version);
-    if new != old && without_build(new) == without_build(old) {
+    if new != old && is_same_version(new, old) {
         let reason =
             format!("{name} {old} was published before, and {new} differs only in its build metadata");
         return Err(Error::conflict(reason));

@@ -26,6 +26,11 @@ pub(super) fn is_version(text: &str) -> bool {
     text.split('.').all(is_segment) && !is_pre_release(first)
 }
 
+/// Clients take `1.0` and `1.0.0` for the same version, so a lock file could get either.
+pub(super) fn is_same(one: &str, other: &str) -> bool {
+    [one, other].into_iter().all(is_version) && rank(one) == rank(other)
+}
+
 pub(super) fn is_pre_release(version: &str) -> bool {
     version.bytes().any(|byte| byte.is_ascii_alphabetic())
 }

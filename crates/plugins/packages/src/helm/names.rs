@@ -3,6 +3,8 @@
 use gossamer_format::{Error, File, Result};
 use semver::Version;
 
+use crate::spellings;
+
 pub(super) const INDEX: &str = "index.yaml";
 pub(super) const PROVENANCE: &str = ".prov";
 
@@ -54,19 +56,13 @@ fn stem(file: &str) -> Option<&str> {
 
 /// To helm, `v1.2` and `1.2.0+b` are `1.2.0`, so they could replace that even in a lock file. Only if each has build
 /// metadata has the author chosen to tell them apart by it.
-pub(super) fn check_distinct(new: &[File], present: &[File]) -> Result<()> {
-    for File { package, version, .. } in new {
-        let mut others = present.iter().map(|old| &old.version).filter(|old| *old != version);
-        if let Some(old) = others.find(|old| is_same_version(old, version)) {
-            return Err(Error::conflict(format!("{package} {version} already exists as {old}")));
-        }
-    }
-    Ok(())
-}
-
 pub(super) fn is_same_version(one: &str, other: &str) -> bool {
     let Some((one, other)) = parse_version(one).zip(parse_version(other)) else { return false };
     one == other || (one.cmp_precedence(&other).is_eq() && (one.build.is_empty() || other.build.is_empty()))
+}
+
+pub(super) fn check_distinct(new: &[File], present: &[File]) -> Result<()> {
+    spellings::check_distinct(new, present, is_same_version)
 }
 
 /// Helm also takes `v1.2` and `2024.01.5`.

@@ -68,6 +68,19 @@ async fn versions_fetch_no_info_and_hide_own_names_unless_they_are_merged() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn another_spelling_cannot_replace_a_version_that_the_upstream_has_served() {
+    let instance = Instance::start::<Gems>().await;
+    let upstream = Upstream::start();
+    let content = gem("a", "1.0", "");
+    upstream.put("info/a", format!("---\n1.0 |checksum:{}\n", checksum("sha256", &content)));
+    upstream.put("gems/a-1.0.gem", &content);
+    instance.set("team", json!({ "upstream": upstream.url(""), "merged": ["a"] })).await;
+    instance.get("team/gems/a-1.0.gem").await.ok();
+    push(&instance, "a", "1.0.0", "").await.is_refused(409, "replaces the upstream's version");
+    push(&instance, "a", "1.0.1", "").await.ok();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_gem_cannot_write_into_the_index_and_a_yank_outlasts_a_reinspection() {
     let instance = Instance::start::<Gems>().await;
     push(&instance, "a", "1.0", "").await.ok();

@@ -91,6 +91,22 @@ async fn own_charts_are_listed_if_the_upstream_has_no_index_and_doctor_says_so()
 }
 
 #[tokio::test(start_paused = true)]
+async fn another_spelling_cannot_replace_a_version_that_the_upstream_has_served() {
+    let instance = Instance::start::<Helm>().await;
+    let upstream = Upstream::start();
+    upstream.put("file", chart("a", "1.2.0", ""));
+    list(&upstream, &[entry("a", "1.2.0", "file")]);
+    instance.set("team", json!({ "upstream": upstream.url(""), "merged": ["a"] })).await;
+    instance.get("team/charts/a-1.2.0.tgz").await.ok();
+    let publish =
+        async |version| instance.send("POST", "team/api/charts", &[], chart("a", version, "")).await;
+    for version in ["v1.2", "1.2.0+fork"] {
+        publish(version).await.is_refused(409, "replaces the upstream's version");
+    }
+    publish("1.2.1").await.ok();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_file_whose_name_does_not_tell_its_chart_passes_a_group_also_in_an_outage() {
     let instance = Instance::start::<Helm>().await;
     let upstreams = ["first", "second"].map(|name| (name, Upstream::start()));
