@@ -103,8 +103,10 @@ fn what_another_registry_may_not_have_listed_is_named_and_an_image_can_be_asked_
     assert!(!has(&core, "shop/web", &pinned));
     let signed = format!("{}.sig", pinned["digest"].as_str().unwrap().replace(':', "-"));
     let signature = add(&quay, "shop/web", "signature", &[&signed]);
+    let prefixed = add(&quay, "shop/web", "prefixed", &[&format!("team.{signed}")]);
     let named = format!("shop/web:latest@{}", pinned["digest"].as_str().unwrap());
     assert_eq!(core.run(&["import", &quay.url(""), &named])["untagged"], 1);
     assert!(has(&core, "shop/web", &pinned) && has(&core, "shop/web", &signature));
+    assert!(has(&core, "shop/web", &prefixed));
     core.fails(&["import", &quay.url(""), &format!("shop/web@{}", digest(b"absent"))], 1, "404");
 }

@@ -1,7 +1,7 @@
 //! Copies tags from another registry, with all that they refer to and all that refers to them.
 
 use std::cell::Cell;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
@@ -192,15 +192,25 @@ impl<'a> Copier<'a> {
     /// Copies an image without the rest of its repository, and so also the tags of its attachments, such as cosign's.
     pub(super) async fn named(&self, repository: &str, digest: Digest) -> anyhow::Result<Outcome> {
         let (mut outcome, visited) = self.walk_from(repository, digest).await?;
-        for subject in visited.iter().map(attachments::name_of) {
-            for tag in ATTACHMENT_ENDINGS.map(|ending| format!("{subject}{ending}")) {
-                if self.manifest(Method::HEAD, repository, &tag).await?.status() == StatusCode::NOT_FOUND {
-                    continue;
-                }
-                let copied = self.tag(repository, &tag, None).await;
-                if copied.with_context(|| format!("cannot copy its attachment {tag}"))?.0 == Outcome::Kept {
-                    outcome = Outcome::Kept;
-                }
+        let subjects = BTreeSet::from_iter(visited.iter().map(attachments::name_of));
+        // Not every source lists the tags of attachments, and only a list shows those with a prefix.
+        let listed =
+            self.source.list::<String>(&self.there(repository, format_args!("tags/list")), "tags").await?;
+        let is_attached = |tag: &String| {
+            tag.parse()
+                .is_ok_and(|tag| attachments::named_after(&tag).is_some_and(|it| subjects.contains(it)))
+        };
+        let mut tags: BTreeSet<_> = listed.unwrap_or_default().into_iter().filter(is_attached).collect();
+        for subject in &subjects {
+            tags.extend(ATTACHMENT_ENDINGS.map(|ending| format!("{subject}{ending}")));
+        }
+        for tag in tags {
+            if self.manifest(Method::HEAD, repository, &tag).await?.status() == StatusCode::NOT_FOUND {
+                continue;
+            }
+            let copied = self.tag(repository, &tag, None).await;
+            if copied.with_context(|| format!("cannot copy its attachment {tag}"))?.0 == Outcome::Kept {
+                outcome = Outcome::Kept;
             }
         }
         Ok(outcome)
