@@ -86,7 +86,12 @@ pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
     };
     let is_undone = match (change, other) {
         (Change::Snapshot { .. }, Change::DeleteSnapshot) => true,
-        (Change::DeleteRepository, _) => other.adds(),
+        (
+            Change::DeleteRepository
+            | Change::Delete(_, Deleting::Forever)
+            | Change::DeleteImage { is_forever: true, .. },
+            _,
+        ) => other.adds(),
         (Change::Publish(item, _), Change::Delete(deleted, _)) => repo.0 == Kind::Yum && item == deleted,
         (Change::Publish(..), Change::DeleteRepository) => repo.0 == Kind::Yum,
         _ => false,
@@ -94,7 +99,7 @@ pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
     is_undone && its == repo
 }
 
-/// The same section: `--forever` deletes and then drops. Content that comes back in between stays.
+/// The same section: `--forever` deletes and then drops. Content that comes back in between stays, and it fails.
 pub(super) fn without_drop(action: Action, other: Action) -> Option<Action> {
     let (Action::Change(who, repo, change), Action::Change(.., other)) = (action, other) else { return None };
     let plain = if let Change::Delete(item, Deleting::Forever) = change {

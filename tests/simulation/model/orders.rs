@@ -120,8 +120,9 @@ impl Model {
                 readings.push(self.after(*action, &Outcome::Accepted));
             }
             let accepted = played.iter().filter(|other| matches!(other.outcome, Outcome::Accepted));
-            if let Some(deletion) =
-                accepted.clone().find_map(|other| exceptions::without_drop(*action, other.action))
+            if matches!(outcome, Outcome::Refused)
+                && let Some(deletion) =
+                    accepted.clone().find_map(|other| exceptions::without_drop(*action, other.action))
             {
                 let mut doubtful = self.clone();
                 doubtful.doubt_earlier_deletions(deletion);

@@ -64,7 +64,8 @@ async fn delete(
             &format!("Delete {given} for good, with all that was deleted in it before?"),
         )?;
     }
-    undo::forever(api, &undo::full_name(api, given).await?, "*", deleting).await
+    let name = undo::full_name(api, given).await?;
+    undo::forever(api, &name, "*", deleting, async |_| catalog::is_there(api, &name).await).await
 }
 
 /// A script can repeat it.

@@ -80,7 +80,16 @@ fn cargo_gets_public_crates_and_publishes_builds_searches_and_yanks_its_own() {
     a_young_version_in_a_lock_file_is_withheld(&world);
     public_crates_are_fetched_also_in_an_outage(&world);
     own_crates_are_published_built_found_and_yanked(&world);
+    a_crate_is_dropped_under_the_spelling_of_its_author(&world);
     rights_are_checked(&world);
+}
+
+fn a_crate_is_dropped_under_the_spelling_of_its_author(world: &World) {
+    source(world, "Acme_Secret", "1.0.0", "");
+    world.sh(&publish("Acme_Secret-1.0.0"));
+    world.sh("gossamer package delete cargo/shop Acme_Secret@1.0.0 --forever");
+    let deleted = world.sh("gossamer repo undo cargo/shop");
+    assert!(!deleted.to_lowercase().contains("secret"), "{deleted}");
 }
 
 fn own_crates_are_published_built_found_and_yanked(world: &World) {

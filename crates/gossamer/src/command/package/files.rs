@@ -65,6 +65,19 @@ pub(super) async fn forget(
     Ok((json!({ "deleted": count }), format!("Freed {count} names of {given} in {repository}.")))
 }
 
+/// Whether the repository has published content under one of these names: packages, versions or files.
+pub(super) async fn has_own(content: &Content<'_>, names: &[&str]) -> anyhow::Result<bool> {
+    if !content::exists(content.api, content.repository.name()).await? {
+        return Ok(false);
+    }
+    for name in names {
+        if select(content, name).await?.iter().any(|file| !file.is_fetched) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Only the exact spelling counts, since another may be another package.
 async fn select(content: &Content<'_>, given: &str) -> anyhow::Result<Vec<ContentEntry>> {
     let mut files = content.file(given).await?;

@@ -153,11 +153,13 @@ async fn is_of_format(repository: &Managed<'_>) -> bool {
 }
 
 async fn require_gone(api: &Api, name: &str) -> anyhow::Result<()> {
-    ensure!(
-        !search(api, name).await?.contains_key(name),
-        "something has written to {name} meanwhile: repeat the command"
-    );
+    ensure!(!is_there(api, name).await?, "something has written to {name} meanwhile: repeat the command");
     Ok(())
+}
+
+/// Whether any part of the repository is stored. `name` is in full.
+pub(super) async fn is_there(api: &Api, name: &str) -> anyhow::Result<bool> {
+    Ok(search(api, name).await?.contains_key(name))
 }
 
 pub(in crate::command) fn confirm(name: &str, question: &str) -> anyhow::Result<()> {

@@ -31,8 +31,7 @@ pub(in crate::command) async fn delete(
     let ask = |what: &str| if is_confirmed { Ok(()) } else { confirm(name, &format!("Delete {what}?")) };
     if is_forever {
         ask(&format!("the image {name} for good"))?;
-        let deleting = delete_for_good(api, &repository, &reference);
-        return undo::forever(api, repository.as_str(), &reference.to_string(), deleting).await;
+        return delete_for_good(api, &repository, &reference).await;
     }
     let mut image = find(api, &repository, &reference).await?;
     let Reference::Tag(tag) = reference else {
@@ -72,12 +71,25 @@ async fn refuse_group(api: &Api, repository: &RepositoryName, reference: &Refere
     Err(failure.into())
 }
 
-/// Also the image of a tag that was deleted before, which is still there.
 async fn delete_for_good(
     api: &Api,
     repository: &RepositoryName,
     reference: &Reference,
 ) -> anyhow::Result<(Value, String)> {
+    let image = image_to_drop(api, repository, reference).await;
+    // It is looked up by its digest afterwards, since a new image under the tag may stay.
+    let dropped = image.as_ref().map_or_else(|_| Ok(reference.clone()), |image| image.digest.parse())?;
+    let deleting = async { delete_image(api, repository, image?).await };
+    let is_stored = async |_: &[&str]| Ok(if_found(find(api, repository, &dropped).await)?.is_some());
+    undo::forever(api, repository.as_str(), &reference.to_string(), deleting, is_stored).await
+}
+
+/// Also the image of a tag that was deleted before, which is still there.
+async fn image_to_drop(
+    api: &Api,
+    repository: &RepositoryName,
+    reference: &Reference,
+) -> anyhow::Result<ArtifactDetails> {
     let image = match find(api, repository, reference).await {
         Err(error) if Failure::is_not_found(&error) => {
             let digest =
@@ -94,7 +106,7 @@ async fn delete_for_good(
         others.into_iter().map(String::as_str).collect::<Vec<_>>().join(", "),
         image.digest
     );
-    delete_image(api, repository, image).await
+    Ok(image)
 }
 
 /// The core takes its attachments along, and its platforms unless they have a tag or are in another index.

@@ -1,5 +1,7 @@
 //! `gossamer repo undo`, and `--forever` of the commands that delete.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, ensure};
 use gossamer_oci::Digest;
 use gossamer_server::api::calls;
@@ -14,6 +16,8 @@ use crate::cli::Output;
 use crate::command::managed::Managed;
 use crate::exit::Failure;
 use crate::{names, print, size};
+
+const IS_BACK: &str = "somebody has uploaded it again or brought it back meanwhile, and that stays: to drop it too, repeat the command";
 
 pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output) -> anyhow::Result<()> {
     // An image can be named as it was deleted.
@@ -78,11 +82,15 @@ fn row(deletion: &Deletion) -> [String; 5] {
 }
 
 /// Drops what `deleting` deletes, and what was deleted under this name before. Adds to its answer and its sentence.
+///
+/// These are two steps, so `is_stored` must tell afterwards whether another request has brought it back between them.
+/// It gets the names under which it was stored.
 pub(in crate::command) async fn forever(
     api: &Api,
     repository: &str,
     name: &str,
     deleting: impl Future<Output = anyhow::Result<(Value, String)>>,
+    is_stored: impl AsyncFnOnce(&[&str]) -> anyhow::Result<bool>,
 ) -> anyhow::Result<(Value, String)> {
     // A format can take a name for several versions, or for another spelling of one.
     let package = Some(split_version(name).0);
@@ -104,11 +112,7 @@ pub(in crate::command) async fn forever(
         (Ok(deleted), Err(error)) if name == "*" && Failure::is_not_found(&error) => {
             (deleted, DroppedDeletions::default())
         }
-        (Ok(_), Err(error)) if Failure::is_not_found(&error) => {
-            anyhow::bail!(
-                "it was deleted, but somebody has uploaded it again or brought it back before it was dropped"
-            );
-        }
+        (Ok(_), Err(error)) if Failure::is_not_found(&error) => anyhow::bail!(IS_BACK),
         (Ok(_), Err(error)) => {
             return Err(error).context("it is deleted, but not dropped: repeat the command");
         }
@@ -116,6 +120,9 @@ pub(in crate::command) async fn forever(
             (deleted.unwrap_or((json!({}), "It was deleted already.".to_owned())), dropped.typed)
         }
     };
+    let names: BTreeSet<_> = dropped.dropped.iter().map(String::as_str).chain(names).collect();
+    let is_back = is_stored(&Vec::from_iter(names)).await;
+    ensure!(!is_back.context("cannot make sure that it is gone: repeat the command")?, IS_BACK);
     if let Some(fields) = answer.as_object_mut() {
         fields.insert("forever".to_owned(), json!(dropped));
     }
