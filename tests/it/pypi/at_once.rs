@@ -9,7 +9,7 @@ use gossamer_tests::{tool, wait};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 
-use super::{TEAM, files, page, publish, upload};
+use super::{TEAM, files, page, publish, publish_to, upload};
 use crate::core;
 
 fn count_files(directory: &Path) -> usize {
@@ -22,6 +22,33 @@ async fn until_listed(mesh: &TestMesh, project: &str, count: usize) {
     mesh.until("the page has all files", async || wait::equal(files(mesh, project).await.len(), count)).await;
 }
 
+/// Publishes each version in a repository of its own, and pushes all from there to `/v2`. Returns the sorted statuses.
+async fn push_at_once(mesh: &TestMesh, versions: &[String]) -> Vec<u16> {
+    let mut pushes = Vec::new();
+    for (number, version) in versions.iter().enumerate() {
+        let wheel = Distribution::wheel("demo", version, &[]);
+        publish_to(mesh, &format!("/artifacts/pypi/source{number}/"), &wheel).await;
+        let source = format!("artifacts/pypi/source{number}/demo");
+        let tag = gossamer_sdk::layout::name_tag(&wheel.file).unwrap();
+        let found = mesh.get(&format!("/v2/{source}/manifests/{tag}")).await.error_for_status().unwrap();
+        let media_type = found.headers()["content-type"].clone();
+        let content = found.bytes().await.unwrap();
+        for blob in gossamer_sdk::Manifest::parse(&content, None).unwrap().blobs() {
+            let mount = format!("/v2{TEAM}demo/blobs/uploads/?mount={}&from={source}", blob.digest);
+            assert_eq!(
+                mesh.request(Method::POST, &mount).send().await.unwrap().status(),
+                StatusCode::CREATED
+            );
+        }
+        let push = mesh.request(Method::PUT, &format!("/v2{TEAM}demo/manifests/{tag}"));
+        pushes.push(push.header("content-type", media_type).body(content));
+    }
+    let answers = join_all(pushes.into_iter().map(reqwest::RequestBuilder::send)).await;
+    let mut statuses = Vec::from_iter(answers.into_iter().map(|answer| answer.unwrap().status().as_u16()));
+    statuses.sort_unstable();
+    statuses
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn of_several_spellings_at_once_one_is_published() {
     let mesh = core().await.plugin("pypi").await;
@@ -31,6 +58,34 @@ async fn of_several_spellings_at_once_one_is_published() {
     statuses.sort_unstable();
     assert_eq!(statuses, [200, 400, 400, 400]);
     assert_eq!(files(&mesh, "demo").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_several_spellings_that_one_user_pushes_at_once_one_is_stored() {
+    let mesh = core().await.plugin("pypi").await;
+    let statuses = push_at_once(&mesh, &["1", "1.0", "1.0.0", "1.0.0.0"].map(str::to_owned)).await;
+    assert_eq!(statuses, [201, 409, 409, 409]);
+    until_listed(&mesh, "demo", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn versions_that_are_pushed_at_once_are_all_stored() {
+    let mesh = core().await.plugin("pypi").await;
+    let versions = Vec::from_iter((0..12).map(|minor| format!("1.{minor}")));
+    assert_eq!(push_at_once(&mesh, &versions).await, [201; 12]);
+    until_listed(&mesh, "demo", 12).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undo_brings_back_a_second_spelling_of_the_same_content() {
+    let mesh = core().await.plugin("pypi").await;
+    let mut wheel = Distribution::wheel("demo", "1.0", &[]);
+    publish(&mesh, &wheel).await;
+    tool::run(mesh.command().args(["package", "delete", "pypi/team", "demo@1.0", "--forget"]));
+    wheel.file = wheel.file.replace("demo", "Demo");
+    publish(&mesh, &wheel).await;
+    tool::run(mesh.command().args(["repo", "undo", "pypi/team", "demo@1.0"]));
+    until_listed(&mesh, "demo", 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

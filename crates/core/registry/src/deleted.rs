@@ -16,7 +16,7 @@ use crate::catalog::{Change, DeletedChange, Horizon, Selection, Stamp, Undo};
 use crate::clean_up::is_below;
 use crate::collection::LISTED_MAX;
 pub use crate::model::deleted::{Deleted, DeletedBy};
-use crate::{Author, Error, Registry, UndoReport};
+use crate::{Author, Error, Registry, StoredManifest, UndoReport};
 
 /// How long deletions are recorded.
 pub(crate) const UNDO_MAX: Duration = Duration::WEEK;
@@ -193,6 +193,17 @@ impl Registry {
             Ok((records.listed(), records.manifests.len().max(records.tags.len()) == RECORDS_MAX))
         });
         listing.await
+    }
+
+    /// What an undo would bring back. None also if only a tag was deleted.
+    pub async fn deleted_manifest(
+        &self,
+        repository: &RepositoryName,
+        digest: Digest,
+    ) -> Result<Option<StoredManifest>, Error> {
+        let repository = repository.clone();
+        let row = self.query(move |catalog| catalog.deleted_manifest(&repository, &digest)).await?;
+        row.map(StoredManifest::from_row).transpose()
     }
 
     /// Brings back all that is `required` or nothing, with its platforms and attachments, and what is `optional` and free.

@@ -127,4 +127,4 @@ fn update(repository: &RepositoryName, change: impl FnOnce(&mut Premise)) {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

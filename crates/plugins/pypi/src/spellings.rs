@@ -7,8 +7,7 @@ use crate::file;
 use crate::filename::FileName;
 use crate::names::Place;
 
-/// Why one of these files cannot be published, if the project has or had it under another spelling. An undo states no
-/// content.
+/// Why one of these files cannot be published, if the project has or had it under another spelling.
 pub(crate) async fn refusal(
     registry: &RegistryClient,
     place: &Place,

@@ -52,7 +52,7 @@ pub struct NameQuery {
     pub repository: String,
     pub package: String,
     pub version: String,
-    /// The names of its files, each with its content. An undo states none, since the repository has had that.
+    /// The names of its files, each with its content, if that is known.
     pub files: Vec<(String, Option<Digest>)>,
     /// Whether an undo or a restore brings it back.
     pub is_returning: bool,

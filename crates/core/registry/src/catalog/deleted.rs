@@ -5,7 +5,7 @@ use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
 
 use super::column::microseconds;
-use super::{Stamp, StoredBlob};
+use super::{ManifestRow, Stamp, StoredBlob};
 use crate::Error;
 use crate::model::Author;
 use crate::model::deleted::{DeletedBy, Records};
@@ -17,6 +17,13 @@ pub(crate) trait DeletedCatalog {
 
     /// What users and rules have deleted and is not there again: the newest `limit` tags, and as many manifests.
     fn deletions(&self, repository: &RepositoryName, limit: usize) -> Result<Records, Error>;
+
+    /// A manifest that the repository can bring back.
+    fn deleted_manifest(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<Option<ManifestRow>, Error>;
 
     /// The tags of the attachments that a deletion of the manifest would take along.
     fn attached_tags(&self, repository: &RepositoryName, manifest: &Digest) -> Result<Vec<Tag>, Error>;

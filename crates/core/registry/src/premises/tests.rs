@@ -12,7 +12,7 @@ use crate::deleted::Deleted;
 use crate::immutable::ImmutableRules;
 use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, digest_of, image, name, put};
 
-fn request<F: Future>(premises: Premises, work: F) -> impl Future<Output = F::Output> {
+pub(crate) fn request<F: Future>(premises: Premises, work: F) -> impl Future<Output = F::Output> {
     let requester = Requester {
         principal: "ada".into(),
         user: "ada".into(),

@@ -53,21 +53,27 @@ impl Gateway {
         instances.sort_by_cached_key(|it| {
             (matches!(self.proxy.standing(it), InstanceHealth::Well), it.version.clone())
         });
-        let mut failure = "it is not running".to_owned();
+        let mut failure = None;
+        let mut is_unknown = false;
         for instance in instances.iter().rev().take(ATTEMPTS_MAX) {
             let answer = timeout(ANSWER_MAX, self.query_instance(instance, path, json.clone())).await;
-            failure = match answer.ok().flatten() {
+            let cause = match answer.ok().flatten() {
                 Some((StatusCode::OK, body)) => return Ok(body),
                 Some((StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED, _)) => {
-                    "it is no package format".to_owned()
+                    is_unknown = true;
+                    continue;
                 }
                 Some((status, body)) => {
                     format!("it answers {status}: {:.200}", String::from_utf8_lossy(&body))
                 }
                 None => "it does not answer".to_owned(),
             };
+            failure = Some(cause);
         }
-        Err(failure)
+        match failure {
+            None if is_unknown => Ok(Bytes::new()),
+            failure => Err(failure.unwrap_or_else(|| "it is not running".to_owned())),
+        }
     }
 
     async fn query_instance(

@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 
 use crate::files::tests::delete;
 use crate::files::{FileError, Put, Write};
+use crate::premises::tests::request;
+use crate::premises::{NoRival, Premises, Stated};
 use crate::testing::{Fixture, IMAGE, name};
 use crate::{Error, StoredManifest};
 
@@ -88,6 +90,26 @@ async fn a_name_takes_other_content_only_once_it_is_forgotten_and_its_package_st
     fixture.free(OWN, |_| true).await;
     assert!(!fixture.has_or_had_lib().await);
     fixture.release(OWN, "lib.jar", "second").await.unwrap();
+}
+
+#[tokio::test]
+async fn a_file_of_another_request_is_a_rival_also_after_a_later_one_of_the_own() {
+    let fixture = Fixture::new().await;
+    fixture.blob(OWN, b"content").await;
+    let head = || fixture.registry.events_head().borrow().get();
+    let commit = async |number: u32, since: u64, file: &str| {
+        let no_rival = Some(NoRival { since, request: Some(number), ..NoRival::default() });
+        let writes = vec![hosted(OWN, file, "content", json!({ "kind": "immutable" }))];
+        request(Premises::new(Stated { no_rival, ..Stated::default() }), fixture.commit(OWN, writes)).await
+    };
+    let first = head();
+    commit(1, first, "lib.jar").await.unwrap();
+    commit(1, first, "lib.pom").await.unwrap();
+    let lost = commit(2, first, "lib.zip").await;
+    assert!(matches!(lost, Err(FileError::Registry(Error::Rival(_)))));
+    commit(2, head(), "lib.zip").await.unwrap();
+    let outdated = commit(2, first, "lib.war").await;
+    assert!(matches!(outdated, Err(FileError::Registry(Error::Rival(_)))));
 }
 
 #[tokio::test]

@@ -5,11 +5,11 @@ use time::OffsetDateTime;
 
 use super::{SqlCatalog, apply, read};
 use crate::Error;
-use crate::catalog::StoredBlob;
 use crate::catalog::column::{limit, maybe_parsed, microseconds, parsed, time, unsigned};
 use crate::catalog::deleted::{DeletedCatalog, Horizon, Oldest};
 use crate::catalog::file_rows::text;
 use crate::catalog::sql::{self, Connection, Row, params};
+use crate::catalog::{ManifestRow, StoredBlob};
 use crate::model::deleted::{Deleted, DeletedBy, ManifestRecord, Records, TagRecord};
 use crate::retention::cascade::Occasion;
 
@@ -29,6 +29,16 @@ impl DeletedCatalog for SqlCatalog {
 
     fn deletions(&self, repository: &RepositoryName, entries: usize) -> Result<Records, Error> {
         self.readers.with(|connection| connection.reading(|| records(connection, repository, entries)))
+    }
+
+    fn deleted_manifest(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+    ) -> Result<Option<ManifestRow>, Error> {
+        let sql = "SELECT d.digest, d.media_type, c.bytes FROM deleted_manifests d
+            JOIN contents c ON c.digest = d.digest WHERE d.repository = ?1 AND d.digest = ?2";
+        Ok(self.select(sql, [repository.as_str(), &digest.to_string()], read::manifest_row)?.pop())
     }
 
     fn attached_tags(&self, repository: &RepositoryName, manifest: &Digest) -> Result<Vec<Tag>, Error> {

@@ -29,15 +29,15 @@ impl Guards {
         let answer = self.formats.ask(&format, NAME_PATH, json!(query).to_string().into()).await;
         let cause = match answer.map(|answer| serde_json::from_slice(&answer)) {
             Ok(Ok(answer)) => return Ok(answer),
+            // A plugin that is no format has no rules of names, and without an upstream nothing can be hidden.
+            Ok(Err(_)) if self.caches_of(format.as_str()).await?.is_empty() => {
+                return Ok(NameAnswer::default());
+            }
             Ok(Err(_)) => "it has no such call".to_owned(),
             Err(cause) => cause,
         };
-        // Without an upstream, nothing can be hidden.
-        if self.caches_of(format.as_str()).await?.is_empty() {
-            return Ok(NameAnswer::default());
-        }
         let detail =
-            format!("the plugin {format} must tell whether {package} is an upstream's name, and {cause}");
+            format!("the plugin {format} must tell whether {package} may have this name, and {cause}");
         Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail))
     }
 }

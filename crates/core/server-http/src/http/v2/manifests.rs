@@ -4,6 +4,7 @@ use axum::response::{IntoResponse, Response};
 use gossamer_events::{Origin, Sequence, owner_key};
 use gossamer_oci::{MediaType, Reference, RepositoryName, Tag};
 use gossamer_registry::clean_up::calls::{PUSHED_HEADER, RESTORED_HEADER};
+use gossamer_registry::premises::NO_RIVAL_HEADER;
 use gossamer_registry::{Author, PutManifest, Replaced, Stored};
 use gossamer_server_access::access::{Action, Principal};
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
@@ -134,8 +135,13 @@ async fn is_restored(call: &Call<'_>, stored: &RepositoryName) -> bool {
 }
 
 async fn put_checked(call: &Call<'_>, checked: PutManifest) -> Result<Response, Failure> {
+    // A plugin states its own condition, which only it can check again.
+    if call.headers().contains_key(NO_RIVAL_HEADER) {
+        return put(call, checked).await;
+    }
     let repeat = || async {
         let mut again = checked.clone();
+        require_push_or_scanner(call, &again.repository).await?;
         require_content(call, &mut again, None).await?;
         put(call, again).await
     };

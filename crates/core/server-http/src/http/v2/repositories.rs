@@ -6,6 +6,7 @@ pub(in crate::http) mod images;
 use gossamer_events::Sequence;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{DeletedBy, Keepers};
+use gossamer_registry::identity::Identity;
 use gossamer_server_access::access::Action;
 use gossamer_server_browse::content::deleted::Named;
 use gossamer_settings::images::{NOTES, below};
@@ -66,8 +67,14 @@ pub(in crate::http) async fn require_undo(state: V2, parts: &Parts, named: &Name
         call.refuse(call.check(Action::Update, &named.stored, Some(tag)).await).await?;
     }
     let Some(release) = named.own_release() else { return Ok(()) };
-    let files = named.latest().into_iter().filter_map(|row| Some((row.file.clone()?, None))).collect();
-    hiding::require_no_package_hidden(&call, &named.stored, release, files).await
+    let mut files = Vec::new();
+    for row in named.latest() {
+        let Some(name) = row.file.clone() else { continue };
+        let manifest = call.registry().deleted_manifest(&named.stored, row.digest).await?;
+        let file = manifest.and_then(|manifest| Identity::of_manifest(&named.stored, &manifest).1);
+        files.push((name, file.map(|file| file.digest)));
+    }
+    hiding::require_no_package_hidden(&call, &named.stored, release, files, true).await
 }
 
 /// Returns how many tags and manifests have not come back with the named ones.

@@ -3,23 +3,27 @@
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::Error;
-use gossamer_registry::clean_up::calls::RESTORED_HEADER;
 use gossamer_registry::premises::{self, NoRival};
 use gossamer_server_base::warn;
 use gossamer_server_gateway::admission::Admission;
 use gossamer_settings::images::{Candidates, Layout};
+use tokio::sync::Mutex;
 
 use crate::http::image_names;
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
 use crate::image_groups::{self, Holders};
 
-const ATTEMPTS_MAX: usize = 16;
+/// An import pushes many files of a package at once, and each of them is a rival of the others.
+const ATTEMPTS_MAX: usize = 64;
 
 /// A core learns of another's events a moment later.
 const PAUSE: Duration = Duration::from_millis(25);
+
+/// The repetitions for one name take turns, or all but one would lose again. The name's hash chooses the lock.
+static TURNS: [Mutex<()>; 256] = [const { Mutex::const_new(()) }; 256];
 
 /// Refuses a name that has another source in a group. Any other is noted as new, so that groups with a cache serve it
 /// only once their owners have agreed.
@@ -44,13 +48,10 @@ pub(super) async fn require_nothing_hidden(
             );
             refuse_unless_allowed(candidates, reason)?;
         }
-        require_no_cache_hidden(call, layout, (candidates, &holders), repository).await?;
+        rivals.extend(require_no_cache_hidden(call, layout, (candidates, &holders), repository).await?);
         for other in layout.other_spellings(candidates) {
             let holders = Holders::read(call.registry(), &other).await?;
-            require_no_cache_hidden(call, layout, (&other, &holders), repository).await?;
-            let empty =
-                other.all.iter().filter(|it| it.is_cache && !other.allows_hiding && !holders.is_stored(it));
-            rivals.extend(empty.map(|it| it.repository.clone()));
+            rivals.extend(require_no_cache_hidden(call, layout, (&other, &holders), repository).await?);
         }
         all_holders.push(holders);
     }
@@ -58,8 +59,10 @@ pub(super) async fn require_nothing_hidden(
         return Ok(());
     }
     for (candidates, holders) in in_groups.iter().zip(&all_holders).filter(|(it, _)| !it.allows_hiding) {
-        let absent =
-            candidates.all.iter().filter(|it| !holders.is_stored(it) && it.repository != *repository);
+        let absent = candidates
+            .all
+            .iter()
+            .filter(|it| !it.is_cache && !holders.is_stored(it) && it.repository != *repository);
         rivals.extend(absent.map(|it| it.repository.clone()));
     }
     premises::rely_on_absent(repository, rivals);
@@ -78,7 +81,8 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
     call: &Call<'_>,
     part: &RepositoryName,
     release: (&str, &str),
-    files: Vec<(String, Option<gossamer_oci::Digest>)>,
+    files: Vec<(String, Option<Digest>)>,
+    is_returning: bool,
 ) -> Result<(), Failure> {
     let declared = call.state.guard.access().and_then(|access| access.part(part));
     if !declared.is_some_and(|declared| declared.is_immutable()) {
@@ -86,14 +90,10 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
     }
     let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
     let since = call.registry().events_head().borrow().get();
-    let is_undo = files.iter().all(|(name, content)| !name.is_empty() && content.is_none());
-    let is_returning = is_undo || call.headers().contains_key(RESTORED_HEADER);
     let answer = Box::pin(admission.guards().refusal_of_name(part, release, files, is_returning)).await;
     let answer = answer.map_err(|problem| Failure::NotYet(problem.detail().to_owned()))?;
     let repositories = answer.rivals.into_iter().collect();
-    // One user's pushes count as one request, or the files of an import would keep each other out.
-    let user = BuildHasherDefault::<DefaultHasher>::default().hash_one(call.user().name()) as u32;
-    let request = answer.reads_same_part.then_some(user);
+    let request = answer.reads_same_part.then(rand::random);
     premises::rely_on_no_rival(part, NoRival { since, request, repositories });
     answer.refusal.map_or(Ok(()), |reason| Err(Failure::Conflict(reason)))
 }
@@ -105,32 +105,38 @@ pub(in crate::http) async fn repeat_after_rival<T, F: Future<Output = Result<T, 
     repeat: impl Fn() -> F,
 ) -> Result<T, Failure> {
     for _ in 1..ATTEMPTS_MAX {
-        if !matches!(&result, Err(Failure::Registry(error)) if matches!(**error, Error::Rival(_))) {
-            break;
-        }
+        let Err(Failure::Registry(error)) = &result else { break };
+        let Error::Rival(name) = &**error else { break };
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(name);
         tokio::time::sleep(PAUSE).await;
+        let _turn = TURNS[usize::from(hash as u8)].lock().await;
         result = Box::pin(repeat()).await;
     }
     result
 }
 
+/// Returns the caches whose first pull of the name would change the answer.
 async fn require_no_cache_hidden(
     call: &Call<'_>,
     layout: &Layout,
     (candidates, holders): (&Candidates, &Holders<'_>),
     repository: &RepositoryName,
-) -> Result<(), Failure> {
+) -> Result<Vec<RepositoryName>, Failure> {
     let is_hidden_already =
         holders.is_private() || image_groups::is_private_elsewhere(call.registry(), layout, holders).await?;
-    if is_hidden_already || !holders.is_cached() {
-        return Ok(());
+    if is_hidden_already {
+        return Ok(Vec::new());
+    }
+    if !holders.is_cached() {
+        let caches = candidates.all.iter().filter(|it| it.is_cache && !candidates.allows_hiding);
+        return Ok(caches.map(|it| it.repository.clone()).collect());
     }
     let Candidates { group, name, .. } = candidates;
     let reason = format!(
         "{repository} would hide the upstream's image that a cache has served as {group}/{name}: choose another name, \
          or confirm with `gossamer repo set {group} --reserve {name}`"
     );
-    refuse_unless_allowed(candidates, reason)
+    refuse_unless_allowed(candidates, reason).map(|()| Vec::new())
 }
 
 fn refuse_unless_allowed(candidates: &Candidates, reason: String) -> Result<(), Failure> {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_policy::parts::Part;
+use gossamer_registry::clean_up::calls::RESTORED_HEADER;
 use gossamer_registry::identity::{Identity, Origin};
 use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::{Action, Missing, Principal, Purpose};
@@ -39,13 +40,10 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
         {
             let file =
                 file.map(|file| (file.name.as_str().to_owned(), Some(file.digest))).unwrap_or_default();
-            hiding::require_no_package_hidden(
-                call,
-                &put.repository,
-                (&release.name, &release.version),
-                vec![file],
-            )
-            .await?;
+            let release = (release.name.as_str(), release.version.as_str());
+            let is_returning = call.headers().contains_key(RESTORED_HEADER);
+            hiding::require_no_package_hidden(call, &put.repository, release, vec![file], is_returning)
+                .await?;
         }
     }
     for tag in tags {
