@@ -140,7 +140,13 @@ impl RegistryClient {
                 return Ok((self.put_blob(repository, whole).await?, size));
             }
             let session = self.open_session(repository).await?;
-            self.upload(session, content).await
+            let (core, place) = (session.core, session.location.clone());
+            let uploaded = self.upload(session, content).await;
+            // An open session counts towards a limit, and keeps a collection from the repository's unused blobs.
+            if uploaded.is_err() {
+                self.cancel(core, &place).await;
+            }
+            uploaded
         })
     }
 
@@ -192,7 +198,6 @@ impl RegistryClient {
         let answer = match self.send(core, built(request)?).await {
             Ok(answer) => expect(answer, step.success).await?,
             Err(error) => {
-                self.cancel(core, &place).await;
                 return Err(if meter.is_broken() { ClientError::Content } else { ClientError::Lost(error) });
             }
         };
