@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossamer_events::SnapshotMark as Mark;
+use gossamer_oci::files::VERSION;
 use gossamer_oci::files::check::Usage;
 
 use super::attachments::{Attachments, Brought, is_attachment};
@@ -135,13 +136,13 @@ impl AnyLifecycle {
                 let files: Vec<_> = page.iter().map(|(entry, _)| entry.digest).collect();
                 let due = self.due((page, &treatments), &mut present, fields.force, omissions).await?;
                 for (role, tags) in &mut roles {
-                    let its = due.iter().filter(|(entry, ..)| self.role(from, entry) == *role);
+                    let its = due.iter().filter(|(entry, ..)| self.promoted_role(from, entry) == *role);
                     let its = its.map(|(entry, ..)| entry.tag.clone());
                     tags.extend(its.filter(|tag| treatments.get(tag) != Some(&Treatment::Publish)));
                 }
                 counts = (counts.0 + due.len() as u64, counts.1 + (files.len() - due.len()) as u64);
                 let due: Vec<_> = due.into_iter().map(|(entry, ..)| entry).collect();
-                let is_content = |entry: &TagEntry| self.role(from, entry) == Role::Content;
+                let is_content = |entry: &TagEntry| self.promoted_role(from, entry) == Role::Content;
                 self.context.registry.check_copies((from, to), &due, is_content, &mut checked).await?;
                 attachments.add(files, &due).await?;
                 self.format.admit(target, from, due).await?;
@@ -583,6 +584,12 @@ impl AnyLifecycle {
             }
         }
         Ok(false)
+    }
+
+    /// What states a version, such as a pointer, goes into the commit of that version, so that no deletion comes between.
+    fn promoted_role(&self, part: &RepositoryName, entry: &TagEntry) -> Role {
+        let has_version = entry.manifest.layers().iter().any(|layer| layer.annotations.contains_key(VERSION));
+        if has_version { Role::Content } else { self.role(part, entry) }
     }
 
     fn role(&self, part: &RepositoryName, entry: &TagEntry) -> Role {

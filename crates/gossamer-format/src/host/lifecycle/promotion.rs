@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::calls::Naming;
 use gossamer_sdk::lifecycle::{Selection, Treatment};
-use gossamer_sdk::{Tag, TagEntry};
+use gossamer_sdk::{Attempt, Tag, TagEntry};
 use serde_json::Value;
 
 use super::{retention, stored};
@@ -73,6 +73,11 @@ impl Shared {
         };
         self.each_row(source.content(), query("", "")?, &mut visit).await?;
         packages.retain(|_, package| !package.selected.is_empty());
+        // Where a pointer moves, and which spellings are free, depends on what the target has until the last commit.
+        let has_pointer = |package: &Package| package.selected.iter().any(|file| file.kind == Kind::Pointer);
+        if self.format.check_names().is_some() || packages.values().any(has_pointer) {
+            Attempt::reads_same_part();
+        }
         let keep = self.keeping(target).await?;
         let mut warnings = Vec::new();
         for (name, package) in packages {
