@@ -6,6 +6,7 @@ use std::io;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use gossamer_sdk::lifecycle::parts;
 use gossamer_sdk::{ClientError, Context, Descriptor, Digest, Image, Manifest, Precondition, Tag};
 use rusqlite::Connection;
 use time::OffsetDateTime;
@@ -57,7 +58,12 @@ pub(crate) async fn publish(
     if progress.is_deleted {
         withdraw(context, repository).await?;
     } else if !properties.mirror && !gossamer_sdk::lifecycle::is_snapshot(context, repository).await? {
-        gossamer_sdk::without_quota(renew(context, signer, repository, properties.compression)).await?;
+        let renewed =
+            gossamer_sdk::without_quota(renew(context, signer, repository, properties.compression)).await;
+        // An undo during a deletion can take the mark `deleted` from a repository that is gone, and needs no metadata.
+        if renewed.is_err() && !parts(context, repository).await.is_ok_and(|parts| parts.is_empty()) {
+            return renewed;
+        }
     } // otherwise the metadata is that of the upstream, or of the snapshot's source
     let (name, change) = (repository.clone(), progress.changes);
     context.database.write(move |c| repositories::published(c, &name, change)).await?;
