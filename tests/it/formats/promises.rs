@@ -101,6 +101,7 @@ async fn check(format: &Format) {
         assert!(copy.follow(own, json!({ "minimum_age_seconds": 60 })).await.status.is_client_error());
         copy.follow(own, json!({})).await.ok();
         an_option_lets_rpms_be_replaced(own.beside("replacing"), own).await;
+        an_rpm_under_another_file_name_keeps_its_version(own.beside("renamed")).await;
     } else {
         a_search_finds_own_packages(own).await;
         a_first_download_does_not_return_to_the_plugin(own.beside("direct"), own).await;
@@ -183,6 +184,26 @@ async fn a_published_file_never_changes(repository: Repository<'_>) {
     repository.upload(1, "other").await.is_refused(conflict(repository), "already exists");
     assert!(repository.serves(1, "first").await);
     assert_eq!(repository.listed().await, [1]);
+}
+
+async fn an_rpm_under_another_file_name_keeps_its_version(repository: Repository<'_>) {
+    let put = |file: &str, note: &str| {
+        let request = repository.request(Method::PUT, &format!("repo/{file}"));
+        repository::Answer::to(request.body(repository.content(1, note)))
+    };
+    for file in ["build.rpm", "latest.rpm"] {
+        put(file, "first").await.ok();
+    }
+    put("third.rpm", "other").await.is_refused(409, "another build");
+    repository.upload(1, "other").await.is_refused(409, "another build");
+
+    let version =
+        format!("{} {}@{}-1", repository.full_name(), repository.format.package, repository.version(1));
+    let said = super::lifecycle::run(repository.mesh, &format!("package delete {version} --forever"));
+    assert!(said.contains("Deleted 2 files"), "{said}");
+    repository.upload(1, "other").await.is_refused(409, "another build");
+    super::lifecycle::run(repository.mesh, &format!("package delete {version} --forget"));
+    repository.upload(1, "other").await.ok();
 }
 
 /// `source` has version 1 with other content.

@@ -32,6 +32,8 @@ pub(crate) struct Records {
     /// Whether only a tombstone tells of the file. That carries a record into a copy, but never replaces one.
     pub(crate) is_deleted: bool,
     pub(crate) package: Option<Released>,
+    /// The standard name of an RPM that is stored under another. dnf takes both for one package.
+    pub(crate) alias: Option<Released>,
 }
 
 /// Other content was to get a released name.
@@ -52,6 +54,8 @@ struct Facts {
     /// The version of a deleted file.
     deleted: Option<Version>,
     checksums: Checksums,
+    /// It is a part of an RPM's standard name.
+    architecture: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -144,7 +148,7 @@ fn own(part: &RepositoryName, files: &[File]) -> Option<Records> {
         digest: Some(digest),
     };
     let package = record.package.as_ref().and_then(|package| of_package(package, None));
-    Some(Records { file: is_fixed.then_some(record), is_deleted: deleted.is_some(), package })
+    Some(Records { file: is_fixed.then_some(record), is_deleted: deleted.is_some(), package, alias: None })
 }
 
 fn fetched(part: &RepositoryName, file: &File) -> Option<Records> {
@@ -180,8 +184,15 @@ fn rpm(part: &RepositoryName, files: &[File]) -> Option<Records> {
     }
     Some(Records {
         file: Some(of_rpm(file.tag.clone(), file.name.clone(), file.digest)),
+        alias: standard_name(file).map(|name| of_rpm(Naming::Md5.tag(name.as_str()), name, file.digest)),
         ..Records::default()
     })
+}
+
+/// Only an RPM under another name states its package and its version.
+fn standard_name(rpm: &File) -> Option<Name> {
+    let (package, version) = rpm.package.as_ref().zip(rpm.version.as_ref())?;
+    format!("{package}-{version}.{}.rpm", Facts::of(rpm).architecture).parse().ok()
 }
 
 /// The name of an RPM tells its package and its version.
@@ -234,6 +245,11 @@ impl fmt::Display for NameTaken {
         }
         if *is_stored {
             write!(f, "{name} already exists with other content, and a published file never changes")?;
+        } else if holder == Some(Holder::Rpms) {
+            write!(
+                f,
+                "another build of {name} is published under some file name, or was published and deleted"
+            )?;
         } else {
             write!(f, "{name} was published and deleted, and cannot be used again")?;
         }

@@ -123,7 +123,8 @@ fn file(
 }
 
 fn describe_file(place: &Place, file: &File) -> api::ArtifactFile {
-    let presentation = place.presentation.as_ref();
+    let is_stated = file.package.is_some() && file.version.is_some();
+    let presentation = if is_stated { None } else { place.presentation.as_ref() };
     let (package, version) = presentation
         .and_then(|presentation| presentation.package_of(place.part(), file.name.as_str()))
         .unzip();

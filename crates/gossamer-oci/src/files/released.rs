@@ -28,8 +28,6 @@ pub enum Selection {
     Key(Tag),
     /// All that would refuse other content now.
     Binding,
-    /// The same for one key.
-    BindingKey(Tag),
 }
 
 /// What a plugin asks.

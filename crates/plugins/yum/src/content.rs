@@ -12,11 +12,10 @@ use axum::routing::put;
 use futures::StreamExt as _;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::Dated;
-use gossamer_sdk::files::calls::PUBLISHED;
-use gossamer_sdk::files::calls::released::Selection;
+use gossamer_sdk::files::calls::{PACKAGE, PUBLISHED, VERSION};
 use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::InvalidRepository;
-use gossamer_sdk::{Conditions, Digest, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged};
+use gossamer_sdk::{Conditions, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged};
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -82,8 +81,8 @@ async fn put_package(
         }
         None => plugin.receive(packages, body, keys).await?,
     };
-    plugin.require_no_other_build(&repository, (&file, id), &about).await?;
-    let tagged = plugin.set_tag((packages, &tag), (&file, (id, size)), (facts, &dated), present).await?;
+    let stated = annotations(&file, &about, facts);
+    let tagged = plugin.set_tag((packages, &tag), (&file, (id, size)), (stated, &dated), present).await?;
     let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
     let is_listed = plugin.until_listed(&repository, Part::Packages, &tag, tagged).await?;
     let pushed = Pushed { tag, manifest: tagged.manifest, id, size, file, time: OffsetDateTime::now_utc() };
@@ -111,31 +110,18 @@ async fn delete_package(
     }
 }
 
-impl Yum {
-    /// The cores keep a file's name for its content. dnf goes by the headers, so another name must not get around that.
-    async fn require_no_other_build(
-        &self,
-        repository: &Repository,
-        (file, content): (&FileName, Digest),
-        About { name, version, release, architecture, .. }: &About,
-    ) -> Result<(), ApiError> {
-        let usual = format!("{name}-{version}-{release}.{architecture}.rpm");
-        if file.as_str() == usual || file.as_str().ends_with("src.rpm") {
-            return Ok(());
-        }
-        let Some(tag) = usual.parse::<FileName>().ok().and_then(|usual| usual.tag()) else { return Ok(()) };
-        let records =
-            self.context.registry.released(repository.content(), Selection::BindingKey(tag)).await?;
-        if records.iter().any(|record| record.digest != Some(content)) {
-            let short = repository.as_str().trim_start_matches("artifacts/");
-            return Err(ApiError::Aborted(format!(
-                "{file} is another build of {usual}, which is released; choose a new version, or run \
-                 `gossamer package delete {short} {usual} --forget`"
-            )));
-        }
-        Ok(())
+/// dnf goes by the headers. So a file under another name states what they say, and cores keep its standard name too.
+fn annotations(file: &FileName, about: &About, facts: String) -> Vec<(String, String)> {
+    let About { name, version, release, architecture, .. } = about;
+    let mut annotations = vec![(FACTS.to_owned(), facts)];
+    if file.as_str() != format!("{name}-{version}-{release}.{architecture}.rpm") {
+        annotations.push((PACKAGE.to_owned(), name.clone()));
+        annotations.push((VERSION.to_owned(), format!("{version}-{release}")));
     }
+    annotations
+}
 
+impl Yum {
     /// Stores a body that the core has not, and describes the package before it becomes visible.
     async fn receive(
         &self,
@@ -157,7 +143,7 @@ impl Yum {
         &self,
         (packages, tag): (&RepositoryName, &Tag),
         (file, (id, size)): (&FileName, Blob),
-        (facts, dated): (String, &Dated),
+        (stated, dated): (Vec<(String, String)>, &Dated),
         present: Precondition,
     ) -> Result<Option<Tagged>, ApiError> {
         let registry = &self.context.registry;
@@ -167,13 +153,15 @@ impl Yum {
         // The same file keeps its facts and its date, or their lack: another manifest would need the right `update`.
         let annotations: Vec<_> = match same {
             Some(layer) => {
-                let kept =
-                    layer.annotations.iter().filter(|(key, _)| [FACTS, PUBLISHED].contains(&key.as_str()));
+                let kept = layer
+                    .annotations
+                    .iter()
+                    .filter(|(key, _)| [FACTS, PUBLISHED, PACKAGE, VERSION].contains(&key.as_str()));
                 kept.map(|(key, value)| (key.clone(), value.clone())).collect()
             }
             None => {
                 dated.annotate(&mut image);
-                vec![(FACTS.to_owned(), facts)]
+                stated
             }
         };
         for layer in &mut image.layers {

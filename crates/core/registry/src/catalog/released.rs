@@ -66,21 +66,27 @@ pub(super) fn admit<'a>(
         return Ok(Ok(recording));
     }
     let mut keys = Vec::with_capacity(puts.len());
+    let mut manifests = Vec::with_capacity(puts.len());
     for (tag, stored) in puts {
         let files = Source { tag, digest: stored.digest, manifest: &stored.manifest, time: at }.files();
-        keys.push((*tag, holder.key(part, tag, &files)));
+        let records = holder.records(part, &files);
+        let alias = records.alias.as_ref().map(|alias| alias.key.clone());
+        for key in holder.key(part, tag, &files).into_iter().chain(alias) {
+            keys.push((*tag, key));
+            manifests.push(&stored.manifest);
+        }
         // A copy of a mirror's RPM does not always say so itself.
         let origin = identities.get(&stored.digest).map(|identity| identity.origin);
         if holder != Holder::Rpms || origin != Some(Origin::Mirrored) {
-            recording.add(holder.records(part, &files));
+            recording.add(records);
         }
     }
     if mode == Mode::Replaces {
         return Ok(Ok(recording));
     }
     let present = Present::read(connection, part, &keys)?;
-    for ((tag, key), (_, stored)) in keys.iter().zip(puts) {
-        if let Some(record) = present.contradicted(part, tag, key.as_ref(), &stored.manifest) {
+    for ((tag, key), manifest) in keys.iter().zip(manifests) {
+        if let Some(record) = present.contradicted(part, tag, key, manifest) {
             let taken =
                 NameTaken { part: part.clone(), record, is_stored: present.stored.contains_key(*tag) };
             return Ok(Err(Error::NameTaken(Box::new(taken))));
@@ -129,7 +135,7 @@ pub(super) fn list(
         )
     };
     let gone = |condition: &str| select(&format!("{condition} NOT {IS_STORED}"));
-    if matches!(query.selection, Selection::Binding | Selection::BindingKey(_))
+    if query.selection == Selection::Binding
         && let Some(holder) = Holder::of(part)
         && mode(connection, part, holder)? != Mode::Keeps
     {
@@ -146,9 +152,6 @@ pub(super) fn list(
             .query_map(params![part, after, most, package.as_str().as_bytes()], record)?,
         Selection::Key(key) => connection
             .prepare_cached(&gone("key = ?4 AND"))?
-            .query_map(params![part, after, most, key.as_str()], record)?,
-        Selection::BindingKey(key) => connection
-            .prepare_cached(&select("key = ?4"))?
             .query_map(params![part, after, most, key.as_str()], record)?,
         Selection::Binding => connection
             .prepare_cached(&select("digest IS NOT NULL"))?
@@ -235,18 +238,13 @@ fn name(row: &Row<'_>) -> sql::Result<Name> {
 // === impl Present ===
 
 impl Present {
-    fn read(
-        connection: &Connection,
-        part: &RepositoryName,
-        keys: &[(&Tag, Option<Tag>)],
-    ) -> sql::Result<Self> {
+    fn read(connection: &Connection, part: &RepositoryName, keys: &[(&Tag, Tag)]) -> sql::Result<Self> {
         let of_tag = "SELECT tag, name, digest FROM files
             WHERE repository = (SELECT id FROM repositories WHERE name = ?1) AND tag = ?2 AND layer = 0";
         let of_key =
             "SELECT key, name, package, version, digest FROM released WHERE repository = ?1 AND key = ?2";
         let mut reads = Batch::<Self>::default();
         for (tag, key) in keys {
-            let Some(key) = key else { continue };
             reads.query(of_tag, [part.as_str(), tag.as_str()], |present, row| {
                 present.stored.insert(parsed(row, "tag")?, (name(row)?, parsed(row, "digest")?));
                 Ok(())
@@ -261,19 +259,13 @@ impl Present {
     }
 
     /// The record that forbids the tag to get this manifest. Pure.
-    fn contradicted(
-        &self,
-        part: &RepositoryName,
-        tag: &Tag,
-        key: Option<&Tag>,
-        new: &Manifest,
-    ) -> Option<Released> {
+    fn contradicted(&self, part: &RepositoryName, tag: &Tag, key: &Tag, new: &Manifest) -> Option<Released> {
         let stored = self.stored.get(tag);
         // Only the file's facts change, as when it is yanked.
         if stored.is_some_and(|(_, digest)| released::has_content(part, new, *digest)) {
             return None;
         }
-        let record = match (self.records.get(key?), stored) {
+        let record = match (self.records.get(key), stored) {
             (Some(record), _) => record.clone(),
             // An RPM that has come from a mirror has no record, and is not replaced either.
             (None, Some((name, digest)))
@@ -301,9 +293,9 @@ impl<'a> Recording<'a> {
         }
     }
 
-    fn add(&mut self, Records { file, is_deleted, package }: Records) {
+    fn add(&mut self, Records { file, is_deleted, package, alias }: Records) {
         self.arrived.extend(file.iter().chain(&package).filter_map(|record| record.package.clone()));
-        if let Some(record) = file {
+        for record in file.into_iter().chain(alias) {
             self.write(&record, !is_deleted);
         }
         self.packages.extend(package.map(|record| (record.key.clone(), record)));

@@ -220,7 +220,10 @@ async fn read_files(
     while reader.may_go_on() {
         let mut rows = registry.file_rows(&part.stored, &scan).await.map_err(|error| unreadable(&error))?;
         for row in rows.iter_mut().filter(|row| part.shows_name(&row.name)) {
-            if let Some(presentation) = deriving.filter(|_| directory.is_none()) {
+            if let Some(presentation) = deriving
+                && directory.is_none()
+                && (row.package.is_none() || row.version.is_none())
+            {
                 (row.package, row.version) = presentation.package_of(part.part(), &row.name).unzip();
             }
             if matches!(grouping, Grouping::Version { .. }) || !root.is_empty() {

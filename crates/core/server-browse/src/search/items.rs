@@ -65,7 +65,8 @@ pub(super) fn of<'a>(place: &Place, entries: &'a [Entry]) -> Vec<Item<'a>> {
 }
 
 fn package_of(place: &Place, file: &FileEntry) -> Option<(String, Option<String>)> {
-    match place.presentation.as_ref().filter(|presentation| presentation.derives_packages()) {
+    let is_stated = file.package.is_some() && file.version.is_some();
+    match place.presentation.as_ref().filter(|presentation| presentation.derives_packages() && !is_stated) {
         Some(presentation) => presentation
             .package_of(place.part(), &file.name)
             .map(|(package, version)| (package, Some(version))),
