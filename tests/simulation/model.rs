@@ -43,6 +43,7 @@ pub struct Model {
     served_from: BTreeMap<(Kind, Package), Place>,
     /// Whether a member with images has ever left their group.
     has_lost_image_member: bool,
+    may_have_open_uploads: bool,
     sources: sources::Sources,
     /// The repositories that a group has ever included.
     former_members: BTreeSet<Repo>,
@@ -99,6 +100,7 @@ impl Model {
             upstream: Upstream::default(),
             served_from: BTreeMap::new(),
             has_lost_image_member: false,
+            may_have_open_uploads: false,
             sources: sources::Sources::default(),
             former_members: BTreeSet::new(),
             exported: None,

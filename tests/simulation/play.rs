@@ -55,7 +55,7 @@ impl Game {
             return Ok(false);
         }
         self.product.choose_address(step);
-        let is_later = exceptions::takes_effect_later(self.model(), step);
+        let is_later = self.possible.all().iter().any(|model| exceptions::takes_effect_later(model, step));
         let has_changed = match step {
             Step::Overlap(overlap) => return self.overlap(overlap).await.map(|()| true),
             Step::Interrupt(interruption) => return self.interrupt(interruption).await.map(|()| true),

@@ -35,6 +35,7 @@ impl Model {
             Change::Publish(item, build) => self.judge_publish(who, repo, item, build),
             Change::Push(build) => {
                 self.need(who, &[Right::Create], repo)?;
+                self.check_one_source(repo, Item::ANY.0)?;
                 self.room(repo, &BTreeSet::from([Blob::of(repo.0, Item::ANY, build)]), 0)
             }
             Change::MoveLatest(item) => {

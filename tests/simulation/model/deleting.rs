@@ -191,7 +191,11 @@ impl Model {
             }
             let repository = self.at_mut(repo);
             // The image's other tags come back if they are free.
-            let is_free = |name: &Item| repository.own(*name).is_none();
+            let later = repository.deleted.iter().skip(position + 1);
+            // A tag that the image has lost again since then belongs to that deletion.
+            let lost_again =
+                |name| later.clone().any(|it| it.artifact.build == artifact.build && it.artifact.has(name));
+            let is_free = |name: &Item| repository.own(*name).is_none() && !lost_again(*name);
             let (free, taken): (BTreeMap<_, _>, _) =
                 artifact.names.clone().into_iter().partition(|(name, _)| *name == item || is_free(name));
             let mut deletion = repository.deleted.remove(position);

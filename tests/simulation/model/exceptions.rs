@@ -42,12 +42,11 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
 /// `reference/storage.md`, "Requests at the same time": these are several changes, between which others can come.
 pub(super) fn has_several_commits(model: &Model, action: Action) -> bool {
     let Action::Change(_, repo, change) = action else { return false };
-    // Such a promotion copies only attachments, whose subject may go meanwhile.
+    // A promotion copies attachments first. Their subject may go meanwhile, or its tag may be taken.
     if let Change::Promote { from, item, .. } = change {
         let [source, target] = [repo.beside(from), repo].map(|it| model.at(it).own(item));
-        return source
-            .zip(target)
-            .is_some_and(|(source, target)| source.build == target.build && !source.attachments.is_empty());
+        let is_present = source.zip(target).is_some_and(|(source, target)| source.build == target.build);
+        return source.is_some_and(|it| !it.attachments.is_empty()) && (is_present || repo.0 == Kind::Image);
     }
     // The client of an attachment asks for its subject first, and a version of Maven is two uploads.
     matches!(change, Change::Restore { .. } | Change::Attach(..))
@@ -61,7 +60,7 @@ pub(super) fn frees_name_later(model: &Model, action: Action) -> bool {
     model.settings.members.contains(&repo) || model.has_upstream(repo)
 }
 
-/// The same section: an upload fails if its repository is deleted under it. So does the deletion of an image whose tags
+/// The same section: an upload fails if its repository is deleted or its file dropped. So does the deletion of an image whose tags
 /// change, `--forget` of a name that comes back, and what meets a sync. But an undo or a deletion that another has done succeeds.
 pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -> bool {
     let (Action::Change(_, repo, change), Action::Change(_, its, other_change)) = (action, other) else {
@@ -69,10 +68,13 @@ pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -
     };
     match (change, outcome, other_change) {
         (Change::Publish(..) | Change::Push(_), Outcome::Refused, Change::DeleteRepository) => its == repo,
+        (Change::Publish(item, _), Outcome::Refused, Change::Delete(dropped, Deleting::Forever)) => {
+            its == repo && item == dropped && repo.0 != Kind::Image
+        }
         (_, Outcome::Refused, Change::Sync) | (Change::Sync, Outcome::Refused, _) => its == repo,
         (Change::Delete(_, Deleting::Forget), Outcome::Refused, _) => its == repo && other_change.adds(),
         (Change::DeleteImage { .. }, Outcome::Refused, _) => its == repo,
-        (Change::Undo(_), Outcome::Accepted, Change::Undo(_)) => its == repo,
+        (Change::Undo(_), Outcome::Accepted, Change::Undo(_) | Change::DeleteRepository) => its == repo,
         (_, Outcome::Accepted, _) => its == repo && change.deletes() && other_change.deletes(),
         _ => false,
     }
@@ -124,6 +126,20 @@ pub(super) fn may_spare_newer(action: Action, other: Action) -> bool {
     change.adds() && touched(other.step()) == (Some(repo), Some(item))
 }
 
+/// The same section: rights are checked when a request begins, and a clean-up or the deletion of a repository is
+/// several changes. So while `held` is under way, `ended` need not come before an action that has begun after it.
+pub(super) fn may_count_as_later(ended: Action, held: Action) -> bool {
+    matches!(ended, Action::Set(_, Setting::Role(..) | Setting::Rule(..)))
+        || matches!(held, Action::Change(_, _, Change::DeleteRepository) | Action::Set(_, Setting::Keep(..)))
+}
+
+/// The same section: the settings of a repository end after its content has gone, also those that have come in between.
+pub(super) fn may_end_with(action: Action, other: Action) -> bool {
+    let Action::Set(_, Setting::Immutable(place, _, true)) = action else { return false };
+    let Some((repo, change)) = other.change() else { return false };
+    repo == Repo(Kind::Image, place) && matches!(change, Change::DeleteRepository | Change::DeleteSnapshot)
+}
+
 /// The same section: a setting can stop a command of several changes halfway, which then waits for its repetition.
 pub(super) fn may_stop_at_setting(actions: &[Action]) -> bool {
     let changes = || actions.iter().filter_map(|action| action.change()).map(|(_, change)| change);
@@ -146,7 +162,7 @@ pub(super) fn may_stop_at_setting(actions: &[Action]) -> bool {
 }
 
 /// `operating/retention.md`: a clean-up follows an upload, so another action can come between the two. That matters if
-/// it deletes, changes the rule, or overwrites a plain file.
+/// it deletes, undoes, changes the rule, or overwrites a plain file.
 pub(super) fn may_outrun_clean_up(model: &Model, actions: &[Action]) -> bool {
     let changes = || actions.iter().filter_map(|action| action.change());
     let is_cleaned_up = |(repo, change): &(Repo, Change)| {
@@ -155,7 +171,9 @@ pub(super) fn may_outrun_clean_up(model: &Model, actions: &[Action]) -> bool {
     let sets_rule = actions.iter().any(|action| matches!(action, Action::Set(_, Setting::Keep(..))));
     changes().filter(is_cleaned_up).any(|(repo, _)| {
         let beside = || changes().filter(|(other, _)| *other == repo).map(|(_, change)| change);
-        sets_rule || beside().any(Change::deletes) || (repo.0 == Kind::Static && beside().count() > 1)
+        let depends_on_it =
+            repo.0 == Kind::Static || beside().any(|change| matches!(change, Change::Undo(_)));
+        sets_rule || beside().any(Change::deletes) || (depends_on_it && beside().count() > 1)
     })
 }
 
@@ -251,6 +269,15 @@ impl Model {
     /// `reference/admin-api.md`: a setting is in force at the other cores within two seconds.
     pub(super) fn may_be_unknown_yet(&self, action: Action) -> bool {
         self.has_two_cores && matches!(action, Action::Set(..))
+    }
+
+    /// `reference/storage.md`, "Garbage collection": a kill leaves uploads open, which keep a collection from unused blobs.
+    /// It can also come between a deletion and the release of such blobs.
+    pub(super) fn doubt_leftovers(&mut self, before: &Self) {
+        self.may_have_open_uploads = true;
+        for (repo, repository) in &mut self.repositories {
+            repository.leftovers.extend(&before.at(*repo).leftovers);
+        }
     }
 
     /// For [`without_drop`]: it may still have dropped what was deleted before.

@@ -89,9 +89,12 @@ impl Model {
                 self.clean_up(repo, has_grace);
             }
             if !has_grace {
+                let keeps_leftovers = self.may_have_open_uploads;
                 let repository = self.at_mut(repo);
-                repository.leftovers.clear();
-                repository.remains.clear();
+                if !keeps_leftovers {
+                    repository.leftovers.clear();
+                }
+                repository.remains.clone_from(&repository.leftovers);
                 repository.deleted.iter_mut().for_each(|deletion| deletion.is_kept = false);
             }
         }

@@ -70,7 +70,10 @@ impl Model {
         let (mut never, mut once) = (self.at_once(), self.at_once());
         never.lose(action, self);
         once.apply(action.step());
-        [&mut never, &mut once].into_iter().for_each(Self::doubt_pulls);
+        for model in [&mut never, &mut once] {
+            model.doubt_pulls();
+            model.doubt_leftovers(self);
+        }
         let repeated =
             if once.judge(action.step()) == Verdict::Skip { Ok(once) } else { once.after(action, outcome) };
         vec![never.after(action, outcome), repeated]
@@ -100,8 +103,13 @@ impl Model {
             return results.push(Ok(self.clone()));
         }
         for (position, Played { action, outcome, after }) in played.iter().enumerate() {
-            let is_due =
-                |earlier: usize| done.contains(&earlier) || self.may_be_unknown_yet(played[earlier].action);
+            let is_due = |earlier: usize| {
+                let action = played[earlier].action;
+                let mut under_way = played.iter().skip(earlier + 1).filter(|it| it.after <= earlier);
+                done.contains(&earlier)
+                    || self.may_be_unknown_yet(action)
+                    || under_way.any(|held| exceptions::may_count_as_later(action, held.action))
+            };
             if done.contains(&position) || !(0..*after).all(is_due) {
                 continue;
             }
@@ -128,7 +136,11 @@ impl Model {
                 doubtful.doubt_earlier_deletions(deletion);
                 readings.push(doubtful.after(deletion, &Outcome::Accepted));
             }
-            if accepted.clone().any(|other| exceptions::may_spare_newer(*action, other.action)) {
+            let is_overtaken = |other: &Played| {
+                exceptions::may_spare_newer(*action, other.action)
+                    || exceptions::may_end_with(*action, other.action)
+            };
+            if accepted.clone().any(is_overtaken) {
                 readings.push(Ok(self.clone()));
             }
             for reading in readings {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::rights::Right;
 use super::{Judgement, Model, Rule, Verdict, refuse_if, skip_if};
 use crate::names::{Build, Grant, Item, Kind, Package, Pattern, Place, Repo, Role, Scope, Team, Who};
-use crate::step::{Keep, Setting};
+use crate::step::{Keep, Setting, Step};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Settings {
@@ -151,9 +151,17 @@ impl Model {
             }
             Setting::Block(scope, kind, item, is_set) => {
                 need_authority(scope, &[Right::Configure])?;
+                skip_if(self.may_need_administrator(who, setting))?;
                 self.judge_block(scope, kind, item, is_set)
             }
         }
+    }
+
+    /// Only an administrator ends a guard against malware on which that of somebody else may depend.
+    fn may_need_administrator(&self, who: Who, setting: Setting) -> bool {
+        let Setting::Block(scope, kind, item, false) = setting else { return false };
+        let has_other = self.settings.blocks.iter().any(|it| (it.1, it.2) == (kind, item) && it.0 != scope);
+        Step::Set(who, setting).is_against_malware() && has_other && who != Who::Admin
     }
 
     fn judge_block(&self, scope: Scope, kind: Kind, item: Item, is_set: bool) -> Judgement {
