@@ -192,6 +192,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "gossamer-server-browse",
         &[
             "events",
+            "guards",
             "node",
             "oci",
             "policy",

@@ -33,7 +33,8 @@ async fn push_at_once(mesh: &TestMesh, versions: &[String]) -> Vec<u16> {
         let found = mesh.get(&format!("/v2/{source}/manifests/{tag}")).await.error_for_status().unwrap();
         let media_type = found.headers()["content-type"].clone();
         let content = found.bytes().await.unwrap();
-        for blob in gossamer_sdk::Manifest::parse(&content, None).unwrap().blobs() {
+        let parsed_type = media_type.to_str().unwrap().parse().unwrap();
+        for blob in gossamer_sdk::Manifest::parse(&content, Some(&parsed_type)).unwrap().blobs() {
             let mount = format!("/v2{TEAM}demo/blobs/uploads/?mount={}&from={source}", blob.digest);
             assert_eq!(
                 mesh.request(Method::POST, &mount).send().await.unwrap().status(),
@@ -98,6 +99,31 @@ async fn an_undo_brings_back_no_second_spelling() {
     let said = String::from_utf8_lossy(&undone.stderr);
     assert!(!undone.status.success() && said.contains("another spelling of demo-1.0.0"), "{said}");
     assert_eq!(files(&mesh, "demo").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn forever_also_drops_the_bytes_that_an_unfinished_upload_has_left() {
+    let mesh = core().await.plugin("pypi").await;
+    let wheel = Distribution::wheel("demo", "1.0", &[]);
+    publish(&mesh, &wheel).await;
+    tool::run(mesh.command().args(["package", "delete", "pypi/team", "demo@1.0"]));
+    let digest = gossamer_sdk::Digest::sha256(&wheel.content);
+    let unfinished = mesh.request(Method::POST, &format!("/v2{TEAM}demo/blobs/uploads/?digest={digest}"));
+    assert_eq!(unfinished.body(wheel.content).send().await.unwrap().status(), StatusCode::CREATED);
+    let said = tool::run(mesh.command().args(["package", "delete", "pypi/team", "Demo@1.0", "--forever"]));
+    assert!(!said.contains("still have it"), "{said}");
+    assert_eq!(mesh.get(&format!("/v2{TEAM}demo/blobs/{digest}")).await.status(), StatusCode::NOT_FOUND);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undo_waits_for_the_plugin_that_must_check_its_name() {
+    let mut mesh = core().await.plugin("pypi").await;
+    publish(&mesh, &Distribution::wheel("demo", "1.0", &[])).await;
+    tool::run(mesh.command().args(["package", "delete", "pypi/team", "demo@1.0"]));
+    mesh.process("pypi-1").kill();
+    let undone = tool::output(mesh.command().args(["repo", "undo", "pypi/team", "demo@1.0"]));
+    let said = String::from_utf8_lossy(&undone.stderr);
+    assert!(!undone.status.success() && said.contains("the plugin pypi must tell"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

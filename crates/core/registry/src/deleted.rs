@@ -242,6 +242,32 @@ impl Registry {
     /// Gives up deleted manifests with what went with them, and removes their blobs from the store at once.
     pub async fn forget(&self, repository: &RepositoryName, manifests: &[Digest]) -> Result<Keepers, Error> {
         let blobs = self.forget_blobs_of(repository, manifests).await?;
+        self.keepers(manifests, blobs).await
+    }
+
+    /// Like [`Registry::forget`], and also takes a file's bytes away where an upload has left them without a manifest.
+    pub async fn drop_for_good(
+        &self,
+        repository: &RepositoryName,
+        manifests: &[Digest],
+    ) -> Result<Keepers, Error> {
+        // Images share layers, so such bytes may be those of another image that is being pushed.
+        if repository.plugin().is_none() {
+            return self.forget(repository, manifests).await;
+        }
+        let blobs = self.forget_blobs_of(repository, manifests).await?;
+        for blobs in Vec::from_iter(blobs.iter().copied()).chunks(room::SLICE) {
+            let at = OffsetDateTime::now_utc();
+            let change =
+                DeletedChange::SetAside { repository: repository.clone(), blobs: blobs.to_vec(), at };
+            self.inner.catalog.apply(Change::Deleted(change)).await?;
+            // The record of a blob that was set aside has the blob's digest.
+            self.forget_blobs_of(repository, blobs).await?;
+        }
+        self.keepers(manifests, blobs).await
+    }
+
+    async fn keepers(&self, manifests: &[Digest], blobs: BTreeSet<Digest>) -> Result<Keepers, Error> {
         let manifests = manifests.to_vec();
         let finding = self.query(move |catalog| {
             let mut keepers = Keepers::default();

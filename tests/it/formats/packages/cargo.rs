@@ -85,11 +85,11 @@ fn cargo_gets_public_crates_and_publishes_builds_searches_and_yanks_its_own() {
 }
 
 fn a_crate_is_dropped_under_the_spelling_of_its_author(world: &World) {
-    source(world, "Acme_Secret", "1.0.0", "");
-    world.sh(&publish("Acme_Secret-1.0.0"));
-    world.sh("gossamer package delete cargo/shop Acme_Secret@1.0.0 --forever");
+    source(world, "Acme_Leak", "1.0.0", "");
+    world.sh(&publish("Acme_Leak-1.0.0"));
+    world.sh("gossamer package delete cargo/shop Acme_Leak@1.0.0 --forever");
     let deleted = world.sh("gossamer repo undo cargo/shop");
-    assert!(!deleted.to_lowercase().contains("secret"), "{deleted}");
+    assert!(!deleted.to_lowercase().contains("leak"), "{deleted}");
 }
 
 fn own_crates_are_published_built_found_and_yanked(world: &World) {

@@ -68,7 +68,8 @@ pub trait Formats: Send + Sync {
         repository: &'a RepositoryName,
     ) -> BoxFuture<'a, Result<Vec<RepositoryName>, Problem>>;
 
-    /// The query and the answer are JSON, and a plugin without the call answers nothing. The error is the end of a sentence about the plugin.
+    /// The query and the answer are JSON, and a plugin without the call answers nothing. The error is the end of a
+    /// sentence about the plugin.
     fn ask<'a>(
         &'a self,
         format: &'a PluginName,

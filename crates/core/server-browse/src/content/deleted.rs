@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gossamer_guards::ecosystems;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{Deleted, DeletedBy};
 use gossamer_server_api::{Fields, api};
@@ -128,15 +129,19 @@ impl Named {
 
     fn matches(&self, pattern: &str) -> bool {
         let is_name = |name: &str| name == pattern || Syntax::Package.matches(pattern, name);
-        // Some formats take `My_Lib` for `my-lib`.
-        let folded = |name: &str| name.to_lowercase().replace(['_', '.'], "-");
+        // Some formats take `My_Lib` for `my-lib`, and NuGet takes `1.0.0-RC` for `1.0.0-rc`.
+        let format = self.stored.plugin();
+        let ecosystem = format.and_then(|format| ecosystems::of_format(format.as_str()));
+        let folded = |name: &str| ecosystem.map(|ecosystem| ecosystems::normalised(ecosystem, name));
         let (packages, versions) = split_version(pattern);
         let is_release = self.release.as_ref().is_some_and(|(package, version)| {
-            let is_package = package == packages
-                || (self.stored.as_str().starts_with("artifacts/pypi/")
-                    && folded(package) == folded(packages));
-            (is_package || Syntax::Package.matches(packages, package))
-                && versions.is_none_or(|it| Syntax::Package.matches(it, version))
+            let is_package =
+                package == packages || (ecosystem.is_some() && folded(package) == folded(packages));
+            let is_version = |given: &str| {
+                Syntax::Package.matches(given, version)
+                    || (ecosystem == Some("NuGet") && given.eq_ignore_ascii_case(version))
+            };
+            (is_package || Syntax::Package.matches(packages, package)) && versions.is_none_or(is_version)
         });
         let has_digest =
             self.is_overwritten() && self.rows.iter().any(|row| row.digest.to_string() == pattern);

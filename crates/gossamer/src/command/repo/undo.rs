@@ -17,7 +17,8 @@ use crate::command::managed::Managed;
 use crate::exit::Failure;
 use crate::{names, print, size};
 
-const IS_BACK: &str = "somebody has uploaded it again or brought it back meanwhile, and that stays: to drop it too, repeat the command";
+const IS_BACK: &str = "somebody has uploaded it again or brought it back meanwhile, and that stays: \
+    to drop it too, repeat the command";
 
 pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output) -> anyhow::Result<()> {
     // An image can be named as it was deleted.
@@ -106,7 +107,7 @@ pub(in crate::command) async fn forever(
     names.retain(|deletion| !is_named && name != "*" && is_new(deletion));
     let names: Vec<_> = names.iter().map(|deletion| deletion.name.as_str()).chain([name]).collect();
     let dropped = api.ask_with(calls::DROP_DELETIONS, &named(repository, &names)).await;
-    let ((mut answer, sentence), dropped) = match (deleted, dropped) {
+    let ((mut answer, sentence), mut dropped) = match (deleted, dropped) {
         (Err(error), Err(_)) => return Err(error),
         // The repository was empty.
         (Ok(deleted), Err(error)) if name == "*" && Failure::is_not_found(&error) => {
@@ -123,6 +124,11 @@ pub(in crate::command) async fn forever(
     let names: BTreeSet<_> = dropped.dropped.iter().map(String::as_str).chain(names).collect();
     let is_back = is_stored(&Vec::from_iter(names)).await;
     ensure!(!is_back.context("cannot make sure that it is gone: repeat the command")?, IS_BACK);
+    if name == "*" {
+        // The repository is gone. Each of its parts was dropped while later ones still had the same content.
+        dropped.copies.retain(|other| other != repository);
+        dropped.sharing_layers.retain(|other| other != repository);
+    }
     if let Some(fields) = answer.as_object_mut() {
         fields.insert("forever".to_owned(), json!(dropped));
     }

@@ -143,6 +143,9 @@ impl Failure {
         if status.is_server_error() {
             gossamer_server_base::error!(error = %Chain(&self), %status, "Cannot store an upload");
         }
+        if let Self::NotYet(reason) = self {
+            return Problem::new(status, reason);
+        }
         let unavailable = if let Self::Registry(error) = &self { Problem::unavailable(error) } else { None };
         unavailable.unwrap_or_else(|| match code {
             Some(_) => Problem::new(status, self.message()).with_code(self.code(status)),

@@ -107,7 +107,7 @@ pub(in crate::http) async fn forget(
     if repository.plugin().is_some() {
         call.registry().forget_rest(repository, false).await?;
     }
-    let keepers = call.registry().forget(repository, &named).await?;
+    let keepers = call.registry().drop_for_good(repository, &named).await?;
     call.registry().forget(repository, &others).await?;
     Ok(keepers)
 }

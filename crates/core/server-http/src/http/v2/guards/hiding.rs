@@ -109,6 +109,7 @@ pub(in crate::http) async fn repeat_after_rival<T, F: Future<Output = Result<T, 
         let Error::Rival(name) = &**error else { break };
         let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(name);
         tokio::time::sleep(PAUSE).await;
+        #[expect(clippy::indexing_slicing, reason = "there is a lock for each value of a byte")]
         let _turn = TURNS[usize::from(hash as u8)].lock().await;
         result = Box::pin(repeat()).await;
     }
