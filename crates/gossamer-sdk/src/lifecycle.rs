@@ -124,7 +124,7 @@ pub trait Hosted: Send + Sync + 'static {
 
     /// Whether the file with this name is of a package and a version that match these patterns.
     #[doc(hidden)]
-    fn is_of(_file: &str, _package: &str, _version: &str) -> bool {
+    fn is_of(_file: &str, _manifest: &Manifest, _package: &str, _version: &str) -> bool {
         false
     }
 

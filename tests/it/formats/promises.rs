@@ -15,7 +15,7 @@ mod verbs;
 
 use futures::future::join_all;
 use gossamer_tests::mesh::TestMesh;
-use gossamer_tests::wait;
+use gossamer_tests::{tool, wait};
 use reqwest::Method;
 use serde_json::json;
 
@@ -197,13 +197,39 @@ async fn an_rpm_under_another_file_name_keeps_its_version(repository: Repository
     put("third.rpm", "other").await.is_refused(409, "another build");
     repository.upload(1, "other").await.is_refused(409, "another build");
 
-    let version =
-        format!("{} {}@{}-1", repository.full_name(), repository.format.package, repository.version(1));
-    let said = super::lifecycle::run(repository.mesh, &format!("package delete {version} --forever"));
+    let run = |line: String| super::lifecycle::run(repository.mesh, &line);
+    let name = repository.full_name();
+    let version = format!("{}@{}-1", repository.format.package, repository.version(1));
+    let target = repository.beside("renamed-target");
+    run(format!("repo promote {name} {} {version}", target.full_name()));
+    target.upload(1, "other").await.is_refused(409, &format!("{version} --forget"));
+
+    // A name is free for the next release, while the version stays taken.
+    run(format!("package delete {name} latest.rpm --forget"));
+    repository.upload(1, "other").await.is_refused(409, "another build");
+    let next = repository.request(Method::PUT, "repo/latest.rpm").body(repository.content(2, "next"));
+    repository::Answer::to(next).await.ok();
+
+    put("again.rpm", "first").await.ok();
+    let said = run(format!("package delete {name} {version} --forever"));
     assert!(said.contains("Deleted 2 files"), "{said}");
     repository.upload(1, "other").await.is_refused(409, "another build");
-    super::lifecycle::run(repository.mesh, &format!("package delete {version} --forget"));
-    repository.upload(1, "other").await.ok();
+    run(format!("package delete {name} {version} --forget"));
+    put("build.rpm", "other").await.ok();
+}
+
+/// `source` lets RPMs be replaced, so it can have both.
+async fn two_builds_of_an_rpm_are_not_promoted_together(source: Repository<'_>) {
+    for (file, note) in [("a.rpm", "first"), ("b.rpm", "other")] {
+        let request = source.request(Method::PUT, &format!("repo/{file}"));
+        repository::Answer::to(request.body(source.content(7, note))).await.ok();
+    }
+    let target = source.beside("two-builds");
+    let mut promotion = source.mesh.command();
+    promotion.args(["repo", "promote", &source.full_name(), &target.full_name(), "a.rpm", "b.rpm"]);
+    let promoted = tool::output(&mut promotion);
+    let said = String::from_utf8_lossy(&promoted.stderr);
+    assert!(!promoted.status.success() && said.contains("different builds"), "{said}");
 }
 
 /// `source` has version 1 with other content.
@@ -214,8 +240,9 @@ async fn an_option_lets_rpms_be_replaced(repository: Repository<'_>, source: Rep
     };
     repository.upload(1, "first").await.ok();
     let renamed = repository.request(Method::PUT, "repo/a.rpm").body(repository.content(1, "other"));
-    repository::Answer::to(renamed).await.is_refused(409, "another build");
+    repository::Answer::to(renamed).await.is_refused(409, "already exists");
     set(true);
+    two_builds_of_an_rpm_are_not_promoted_together(repository).await;
     repository.upload(1, "other").await.ok();
     assert!(repository.serves(1, "other").await);
     let from = json!({ "from": source.full_name(), "force": true });

@@ -32,7 +32,8 @@ pub(crate) struct Records {
     /// Whether only a tombstone tells of the file. That carries a record into a copy, but never replaces one.
     pub(crate) is_deleted: bool,
     pub(crate) package: Option<Released>,
-    /// The standard name of an RPM that is stored under another. dnf takes both for one package.
+    /// The standard name of an RPM that is stored under another. dnf takes both for one package. Of the records of RPMs,
+    /// only these have a package.
     pub(crate) alias: Option<Released>,
 }
 
@@ -41,7 +42,16 @@ pub(crate) struct Records {
 pub struct NameTaken {
     pub(crate) part: RepositoryName,
     pub(crate) record: Released,
-    pub(crate) is_stored: bool,
+    pub(crate) whereabouts: Whereabouts,
+}
+
+/// Where the content is that has the name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Whereabouts {
+    Stored,
+    /// It is deleted, or is an RPM under another name.
+    Recorded,
+    InSameChange,
 }
 
 /// What the host of package formats states of a file, and pypi of a deleted one.
@@ -184,15 +194,17 @@ fn rpm(part: &RepositoryName, files: &[File]) -> Option<Records> {
     }
     Some(Records {
         file: Some(of_rpm(file.tag.clone(), file.name.clone(), file.digest)),
-        alias: standard_name(file).map(|name| of_rpm(Naming::Md5.tag(name.as_str()), name, file.digest)),
+        alias: alias(file),
         ..Records::default()
     })
 }
 
 /// Only an RPM under another name states its package and its version.
-fn standard_name(rpm: &File) -> Option<Name> {
-    let (package, version) = rpm.package.as_ref().zip(rpm.version.as_ref())?;
-    format!("{package}-{version}.{}.rpm", Facts::of(rpm).architecture).parse().ok()
+fn alias(rpm: &File) -> Option<Released> {
+    let (package, version) = rpm.package.clone().zip(rpm.version.clone())?;
+    let name: Name = format!("{package}-{version}.{}.rpm", Facts::of(rpm).architecture).parse().ok()?;
+    let key = Naming::Md5.tag(name.as_str());
+    Some(Released { key, name, package: Some(package), version: Some(version), digest: Some(rpm.digest) })
 }
 
 /// The name of an RPM tells its package and its version.
@@ -234,7 +246,7 @@ impl Facts {
 
 impl fmt::Display for NameTaken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { part, record: Released { name, package, version, .. }, is_stored } = self;
+        let Self { part, record: Released { name, package, version, .. }, whereabouts } = self;
         let repository = owner_key(part).trim_start_matches("artifacts/");
         let holder = Holder::of(part);
         if let (Some(Holder::Fetched), Some(package)) = (holder, package) {
@@ -243,13 +255,16 @@ impl fmt::Display for NameTaken {
                 "{name} was served with other content; to accept the new one, run `gossamer package purge {repository} {package}`"
             );
         }
-        if *is_stored {
-            write!(f, "{name} already exists with other content, and a published file never changes")?;
-        } else if holder == Some(Holder::Rpms) {
-            write!(
+        if *whereabouts == Whereabouts::InSameChange {
+            return write!(
                 f,
-                "another build of {name} is published under some file name, or was published and deleted"
-            )?;
+                "two of the files are different builds of {name}; leave out or delete one of them"
+            );
+        }
+        if *whereabouts == Whereabouts::Stored {
+            write!(f, "{name} already exists with other content, and a published file never changes")?;
+        } else if holder == Some(Holder::Rpms) && package.is_some() {
+            write!(f, "another build of {name} has been published, under another file name")?;
         } else {
             write!(f, "{name} was published and deleted, and cannot be used again")?;
         }

@@ -302,10 +302,10 @@ impl AnyLifecycle {
             return true;
         }
         match gossamer_wildcard::split_version(pattern) {
-            (package, Some(version)) => self.format.is_of(file, package, version),
+            (package, Some(version)) => self.format.is_of(file, &entry.manifest, package, version),
             // A pattern of files must not come to select more than it did in earlier releases.
             (_, None) if pattern.contains(['*', '?', '[']) => false,
-            (package, None) => self.format.is_of(file, package, "*"),
+            (package, None) => self.format.is_of(file, &entry.manifest, package, "*"),
         }
     }
 

@@ -16,7 +16,7 @@ pub(super) trait AnyHosted: Send + Sync {
     fn refused_keys(&self) -> &'static [&'static str];
     fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository>;
     fn role(&self, part: &str, entry: &TagEntry) -> Role;
-    fn is_of(&self, file: &str, package: &str, version: &str) -> bool;
+    fn is_of(&self, file: &str, manifest: &Manifest, package: &str, version: &str) -> bool;
     fn difference(&self, promoted: &Manifest, present: &Manifest) -> Option<String>;
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
     fn has_upstream(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<bool, ApiError>>;
@@ -113,8 +113,8 @@ impl<H: Hosted> AnyHosted for H {
         <H as Hosted>::role(part, entry)
     }
 
-    fn is_of(&self, file: &str, package: &str, version: &str) -> bool {
-        <H as Hosted>::is_of(file, package, version)
+    fn is_of(&self, file: &str, manifest: &Manifest, package: &str, version: &str) -> bool {
+        <H as Hosted>::is_of(file, manifest, package, version)
     }
 
     fn difference(&self, promoted: &Manifest, present: &Manifest) -> Option<String> {

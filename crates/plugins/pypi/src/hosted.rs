@@ -50,7 +50,7 @@ impl Hosted for Projects {
         }
     }
 
-    fn is_of(file: &str, package: &str, version: &str) -> bool {
+    fn is_of(file: &str, _: &Manifest, package: &str, version: &str) -> bool {
         let Ok(file) = file.parse::<FileName>() else { return false };
         let has_package = match package.parse::<Project>() {
             Ok(project) => project == file.project,

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::files::calls::{PACKAGE, VERSION};
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Promoted, Role, is_snapshot};
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::sync::has_one_state;
-use gossamer_sdk::{Context, Reference, RepositoryName, TagEntry, matches_pattern};
+use gossamer_sdk::{Context, Manifest, Reference, RepositoryName, TagEntry, matches_pattern};
 use rpm_version::{Evr, Nevra};
 use time::OffsetDateTime;
 
@@ -50,7 +51,12 @@ impl Hosted for Packages {
         }
     }
 
-    fn is_of(file: &str, package: &str, version: &str) -> bool {
+    fn is_of(file: &str, manifest: &Manifest, package: &str, version: &str) -> bool {
+        // An RPM under another name than its standard one states both.
+        let stated = |key| manifest.layers().first()?.annotations.get(key);
+        if let Some((own_package, own_version)) = stated(PACKAGE).zip(stated(VERSION)) {
+            return matches_pattern(package, own_package) && matches_pattern(version, own_version);
+        }
         let name = file.rsplit('/').next().unwrap_or(file);
         let own = Nevra::parse(name.trim_end_matches(".rpm"));
         let with_release = format!("{}-{}", own.version(), own.release());

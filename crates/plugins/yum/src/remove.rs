@@ -1,5 +1,7 @@
 //! Removing packages, and waiting until clients see a change.
 
+use std::collections::HashSet;
+
 use gossamer_sdk::beskar::{ApiError, logs};
 use gossamer_sdk::files::calls::released::Selection;
 use gossamer_sdk::{Precondition, Tag, Tagged, lifecycle};
@@ -34,7 +36,10 @@ impl Yum {
     ) -> Result<usize, ApiError> {
         let registry = &self.context.registry;
         let mut records = registry.released(repository.content(), Selection::All).await?;
-        records.retain(|record| is_named(record.name.as_str(), package, version));
+        let named = records.iter().filter(|record| is_named(record.name.as_str(), package, version));
+        // One build can have had several file names.
+        let builds: HashSet<_> = named.map(|record| record.digest).collect();
+        records.retain(|record| builds.contains(&record.digest));
         Ok(registry.forget(repository.content(), &records).await?)
     }
 

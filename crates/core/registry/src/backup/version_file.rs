@@ -25,7 +25,10 @@ impl VersionFile {
             return None;
         }
         let release = if Identity::needs_content(part, stored) {
-            rpm_release(file.name.as_str())?
+            match file.package.as_ref().zip(file.version.as_ref()) {
+                Some((package, version)) => format!("{package}@{version}"),
+                None => rpm_release(file.name.as_str())?,
+            }
         } else {
             let package = identity.package?;
             format!("{}@{}", package.name, package.version)
@@ -40,7 +43,7 @@ fn may_change(file: &File) -> bool {
     matches!(kind, Some("mutable" | "pointer"))
 }
 
-/// An RPM is named `NAME-VERSION-RELEASE.ARCHITECTURE.rpm`.
+/// An RPM that states no package is named `NAME-VERSION-RELEASE.ARCHITECTURE.rpm`.
 fn rpm_release(path: &str) -> Option<String> {
     let (stem, _architecture) = path.rsplit('/').next()?.strip_suffix(".rpm")?.rsplit_once('.')?;
     let (stem, release) = stem.rsplit_once('-')?;

@@ -13,7 +13,7 @@ use super::identities::Identities;
 use super::sql::{self, Batch, Connection, Optional, Row, params};
 use crate::identity::Origin;
 use crate::identity::layouts;
-use crate::released::{self, Holder, NameTaken, Records};
+use crate::released::{self, Holder, NameTaken, Records, Whereabouts};
 use crate::{Error, StoredManifest};
 
 /// The key of the row that stands for a whole part.
@@ -21,6 +21,11 @@ const WHOLE: &str = "";
 
 /// Whether the row `n` is that of an own file which is stored.
 const IS_STORED: &str = "EXISTS (SELECT 1 FROM tags t WHERE t.repository = (SELECT id FROM repositories WHERE name = ?1) AND t.name = n.key)";
+
+/// Whether the row `n` has the standard name of an RPM which is stored under another.
+const IS_RENAMED: &str =
+    "EXISTS (SELECT 1 FROM files f WHERE f.repository = (SELECT id FROM repositories WHERE name = ?1)
+    AND f.package = n.package AND f.digest = n.digest)";
 
 /// What a part does about its names.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,14 +71,17 @@ pub(super) fn admit<'a>(
         return Ok(Ok(recording));
     }
     let mut keys = Vec::with_capacity(puts.len());
-    let mut manifests = Vec::with_capacity(puts.len());
+    let mut offers = Vec::with_capacity(puts.len());
     for (tag, stored) in puts {
         let files = Source { tag, digest: stored.digest, manifest: &stored.manifest, time: at }.files();
         let records = holder.records(part, &files);
-        let alias = records.alias.as_ref().map(|alias| alias.key.clone());
-        for key in holder.key(part, tag, &files).into_iter().chain(alias) {
-            keys.push((*tag, key));
-            manifests.push(&stored.manifest);
+        if let Some(key) = holder.key(part, tag, &files) {
+            keys.push(((*tag).clone(), key));
+            offers.push((&stored.manifest, records.file.clone().filter(|_| holder == Holder::Rpms)));
+        }
+        if let Some(alias) = &records.alias {
+            keys.push((alias.key.clone(), alias.key.clone()));
+            offers.push((&stored.manifest, Some(alias.clone())));
         }
         // A copy of a mirror's RPM does not always say so itself.
         let origin = identities.get(&stored.digest).map(|identity| identity.origin);
@@ -84,12 +92,25 @@ pub(super) fn admit<'a>(
     if mode == Mode::Replaces {
         return Ok(Ok(recording));
     }
-    let present = Present::read(connection, part, &keys)?;
-    for ((tag, key), manifest) in keys.iter().zip(manifests) {
+    let mut present = Present::read(connection, part, &keys)?;
+    let mut offered = BTreeSet::new();
+    for ((tag, key), (manifest, of_rpm)) in keys.iter().zip(offers) {
         if let Some(record) = present.contradicted(part, tag, key, manifest) {
-            let taken =
-                NameTaken { part: part.clone(), record, is_stored: present.stored.contains_key(*tag) };
+            let whereabouts = if present.stored.contains_key(tag) {
+                Whereabouts::Stored
+            } else if offered.contains(key) {
+                Whereabouts::InSameChange
+            } else {
+                Whereabouts::Recorded
+            };
+            let taken = NameTaken { part: part.clone(), record, whereabouts };
             return Ok(Err(Error::NameTaken(Box::new(taken))));
+        }
+        // A later file of this change can be another build under another name.
+        if let Some(record) = of_rpm
+            && present.records.insert(key.clone(), record).is_none()
+        {
+            offered.insert(key);
         }
     }
     Ok(Ok(recording))
@@ -167,8 +188,10 @@ pub(super) fn forget(
     keys: &[Tag],
     at: OffsetDateTime,
 ) -> sql::Result<u64> {
+    let is_renamed = if Holder::of(part) == Some(Holder::Rpms) { IS_RENAMED } else { "FALSE" };
     let delete = format!(
-        "DELETE FROM released AS n WHERE repository = ?1 AND key = ?2 AND NOT {IS_STORED} RETURNING package"
+        "DELETE FROM released AS n WHERE repository = ?1 AND key = ?2 AND NOT {IS_STORED} AND NOT {is_renamed}
+        RETURNING package"
     );
     let mut count = 0;
     let mut changed = BTreeSet::from([WHOLE.to_owned()]);
@@ -238,7 +261,7 @@ fn name(row: &Row<'_>) -> sql::Result<Name> {
 // === impl Present ===
 
 impl Present {
-    fn read(connection: &Connection, part: &RepositoryName, keys: &[(&Tag, Tag)]) -> sql::Result<Self> {
+    fn read(connection: &Connection, part: &RepositoryName, keys: &[(Tag, Tag)]) -> sql::Result<Self> {
         let of_tag = "SELECT tag, name, digest FROM files
             WHERE repository = (SELECT id FROM repositories WHERE name = ?1) AND tag = ?2 AND layer = 0";
         let of_key =
@@ -304,7 +327,9 @@ impl<'a> Recording<'a> {
     fn write(&mut self, Released { key, name, package, version, digest }: &Released, replaces: bool) {
         let sql = if replaces {
             "INSERT INTO released VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
-            ON CONFLICT (repository, key) DO UPDATE SET digest = excluded.digest, changed = excluded.changed"
+            ON CONFLICT (repository, key) DO UPDATE SET digest = excluded.digest, changed = excluded.changed,
+                package = coalesce(released.package, excluded.package),
+                version = coalesce(released.version, excluded.version)"
         } else {
             "INSERT INTO released VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT DO NOTHING"
         };
