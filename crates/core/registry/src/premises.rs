@@ -88,6 +88,18 @@ pub fn rely_on_no_rival(part: &RepositoryName, condition: NoRival) {
     update(part, |premise| premise.no_rival = Some(Arc::new(condition)));
 }
 
+/// For a commit that follows several checks: call it after each, with the same `earlier`, and all their conditions hold.
+pub fn also_rely_on_no_rival(part: &RepositoryName, earlier: &mut Option<Arc<NoRival>>) {
+    update(part, |premise| {
+        if let Some((last, earlier)) = premise.no_rival.as_mut().zip(earlier.as_ref())
+            && last != earlier
+        {
+            Arc::make_mut(last).include(earlier);
+        }
+        earlier.clone_from(&premise.no_rival);
+    });
+}
+
 /// The current request cannot create the repository, and fails with [`Error::Deleted`](crate::Error::Deleted) instead.
 pub fn rely_on_existence(repository: &RepositoryName) {
     update(repository, |premise| premise.exists = true);

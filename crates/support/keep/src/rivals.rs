@@ -29,6 +29,15 @@ pub struct NoRival {
     pub repositories: BTreeSet<String>,
 }
 
+impl NoRival {
+    /// Makes it fail whenever `other` does.
+    pub fn include(&mut self, other: &Self) {
+        self.since = self.since.min(other.since);
+        self.request = self.request.or(other.request);
+        self.repositories.extend(other.repositories.iter().cloned());
+    }
+}
+
 impl fmt::Display for NoRival {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let request = self.request.map_or(NONE.to_owned(), |request| request.to_string());

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::files::tests::delete;
 use crate::files::{FileError, Put, Write};
 use crate::premises::tests::request;
-use crate::premises::{NoRival, Premises, Stated};
+use crate::premises::{self, NoRival, Premises, Stated};
 use crate::testing::{Fixture, IMAGE, name};
 use crate::{Error, StoredManifest};
 
@@ -110,6 +110,25 @@ async fn a_file_of_another_request_is_a_rival_also_after_a_later_one_of_the_own(
     commit(2, head(), "lib.zip").await.unwrap();
     let outdated = commit(2, first, "lib.war").await;
     assert!(matches!(outdated, Err(FileError::Registry(Error::Rival(_)))));
+}
+
+#[tokio::test]
+async fn a_commit_after_several_checks_confirms_the_first_too() {
+    let fixture = Fixture::new().await;
+    let first = fixture.registry.events_head().borrow().get();
+    fixture.release(OWN, "lib.jar", "content").await.unwrap();
+    let second = fixture.registry.events_head().borrow().get();
+    let checked_at = async |heads: &[u64]| {
+        let mut earlier = None;
+        for &since in heads {
+            premises::rely_on_no_rival(&name(OWN), NoRival { since, request: Some(1), ..NoRival::default() });
+            premises::also_rely_on_no_rival(&name(OWN), &mut earlier);
+        }
+        fixture.commit(OWN, vec![hosted(OWN, "lib.pom", "content", json!({ "kind": "immutable" }))]).await
+    };
+    let lost = request(Premises::default(), checked_at(&[first, second])).await;
+    assert!(matches!(lost, Err(FileError::Registry(Error::Rival(_)))));
+    request(Premises::default(), checked_at(&[second, second])).await.unwrap();
 }
 
 #[tokio::test]

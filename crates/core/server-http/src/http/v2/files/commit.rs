@@ -11,7 +11,7 @@ use gossamer_oci::files::{
 };
 use gossamer_oci::{Digest, Manifest, MediaType, Reference, RepositoryName, Tag, media_type};
 use gossamer_registry::files::{Precondition, Put, Transaction, Write};
-use gossamer_registry::{Condition, Error, PutManifest, StoredManifest};
+use gossamer_registry::{Condition, Error, PutManifest, StoredManifest, premises};
 use gossamer_server_access::access::Action;
 use gossamer_server_gateway::admission::Admission;
 use time::OffsetDateTime;
@@ -66,9 +66,11 @@ pub(super) async fn carry_out(
     let mut writes = Vec::with_capacity(tags.len());
     let mut bytes = 0;
     let mut layers = 0;
+    let mut no_rival = None;
     for (position, (change, tag)) in commit.changes.iter().zip(&tags).enumerate() {
         let call = if change.is_as_plugin() { &as_plugin } else { call };
         let put = put(call, &repository, commit, Step { position, change, tag }).await?;
+        premises::also_rely_on_no_rival(&repository, &mut no_rival);
         bytes += put.as_ref().map_or(0, |put| put.manifest.content.len());
         if bytes > Commit::BYTES_MAX {
             return Err(too_large());
