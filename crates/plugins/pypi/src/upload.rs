@@ -36,7 +36,7 @@ struct Upload {
 // === impl Pypi ===
 
 impl Pypi {
-    /// Returns once the file is durable and on the project's page, or if it was there already.
+    /// Returns once the file is durable and on the project's page.
     pub(crate) async fn upload(&self, repository: Repository, request: Request) -> Result<(), ApiError> {
         let _permit = self.uploads.acquire().await.map_err(ApiError::internal)?;
         let [stated, through] = [PUBLISHED, GROUP].map(|name| {
@@ -56,6 +56,7 @@ impl Pypi {
             self.require_retained(&place, &name).await?;
             self.admit(&place, &name, &content, &through).await?;
         }
+        let on_page = Changed::Files(BTreeSet::from_iter(name.tag()));
         let storing = async {
             let (file, inspected) = inspect::inspect(file, size, &name).await?;
             self.store(&place, Upload { name, content, file, inspected, uploaded }).await
@@ -82,6 +83,11 @@ impl Pypi {
             // The upload changes nothing, so it must not fail for a full disk or a quota.
             (Err(_), Some(present)) if self.is_whole(&place, &present).await? => {}
             (Err(error), _) => return Err(error),
+        }
+        // Also for a file that was there, whose first upload may still be under way, or was interrupted.
+        if let Err(error) = self.index.refresh(&place, &on_page).await {
+            // The event of the push will update the page.
+            warn!(%place, error = %Chain(&error), "An uploaded file is not on its page yet");
         }
         Ok(())
     }
@@ -174,22 +180,15 @@ impl Pypi {
         let tag =
             file.name.tag().ok_or_else(|| ApiError::Invalid("no tag for the file's name".to_owned()))?;
         match self.context.registry.put_image(place.registry(), &tag, &image, Precondition::Nothing).await {
-            Ok(_) => {}
+            Ok(_) => Ok(()),
             // Another writer was first, or the answer to our own first attempt was lost.
-            Err(error @ ClientError::Conflict { .. }) => {
-                return if self.find(place, &file.name, &file.content).await?.is_some() {
-                    Ok(())
-                } else {
-                    Err(error.into())
-                };
+            Err(ClientError::Conflict { .. })
+                if self.find(place, &file.name, &file.content).await?.is_some() =>
+            {
+                Ok(())
             }
-            Err(error) => return Err(error.into()),
+            Err(error) => Err(error.into()),
         }
-        if let Err(error) = self.index.refresh(place, &Changed::Files(BTreeSet::from([tag]))).await {
-            // The event of the push will update the page.
-            warn!(%place, error = %Chain(&error), "An uploaded file is not on its page yet");
-        }
-        Ok(())
     }
 
     /// The reason why the whole release is yanked, if it is: files that are added later belong to it.
