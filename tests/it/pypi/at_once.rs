@@ -116,6 +116,20 @@ async fn forever_also_drops_the_bytes_that_an_unfinished_upload_has_left() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn forever_finds_a_version_under_any_spelling_also_if_it_is_deleted_already() {
+    let mesh = core().await.plugin("pypi").await;
+    for version in ["2024.01.5", "1.0.0", "1.0.1"] {
+        publish(&mesh, &Distribution::wheel("demo", version, &[])).await;
+    }
+    let run = |line: &str| tool::run(mesh.command().args(line.split(' ')));
+    run("package delete pypi/team demo@2024.1.5 --forever");
+    run("package delete pypi/team demo");
+    run("package delete pypi/team demo@1.0 --forever");
+    let deleted = run("repo undo pypi/team");
+    assert_eq!(Vec::from_iter(deleted.split_whitespace().filter(|it| it.contains('@'))), ["demo@1.0.1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_undo_waits_for_the_plugin_that_must_check_its_name() {
     let mut mesh = core().await.plugin("pypi").await;
     publish(&mesh, &Distribution::wheel("demo", "1.0", &[])).await;

@@ -257,9 +257,9 @@ async fn delete_package(
 ) -> Result<Answer, Failure> {
     let (repository, package) = (host.repository(&call.repository)?, package(&host, &call.package)?);
     let version = call.version.map(|version| host.in_case(&version));
-    Ok(Answer(
-        json!({ "deleted": host.delete(&repository, &package, (version.as_deref(), call.exact), call.forget).await? }),
-    ))
+    let selector = (version.as_deref(), call.exact);
+    let (deleted, versions) = host.delete(&repository, &package, selector, call.forget).await?;
+    Ok(Answer(json!({ "deleted": deleted, "package": package, "versions": versions })))
 }
 
 async fn reinspect(

@@ -1,6 +1,6 @@
 //! Carries out uploads, edits and deletions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
@@ -200,14 +200,15 @@ impl Shared {
         Ok(Arc::new(Rows { all: rows.all.iter().filter(is_compared).cloned().collect(), ..*rows }))
     }
 
-    /// Deletes a package or one version, and returns the number of files. Unless it is exact, a version can name a group.
+    /// Deletes a package or one version, and returns the number of files and their versions. Unless it is exact, a
+    /// version can name a group.
     pub(super) async fn delete(
         &self,
         repository: &Repository,
         package: &str,
         (version, is_exact): (Option<&str>, bool),
         forgets: bool,
-    ) -> Result<usize> {
+    ) -> Result<(usize, BTreeSet<String>)> {
         let _lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
         let is_named = |file: &File| {
             version.is_none_or(|version| file.is_of(version) && (!is_exact || file.version == version))
@@ -217,14 +218,14 @@ impl Shared {
         if forgets {
             // A record does not know its group. That of the package has no version, so it goes only with all of them.
             let is_meant =
-                |record: &Released| is_named(&as_file(record)) || deleted.contains(record.name.as_str());
+                |record: &Released| is_named(&as_file(record)) || deleted.contains_key(record.name.as_str());
             let freed = self.forget_released(repository.content(), package, is_meant).await?;
             if count == 0 {
                 count = freed;
             }
         }
         if count > 0 {
-            return Ok(count);
+            return Ok((count, deleted.into_values().filter(|version| !version.is_empty()).collect()));
         }
         if !self.leased_settings(repository).await?.includes.is_empty() {
             return Err(Error::new(
@@ -235,19 +236,19 @@ impl Shared {
         Err(Error::not_found(version.map_or(package.into(), |version| format!("{package} {version}"))))
     }
 
-    /// Returns the names of the files. If it `forgets`, it leaves no tombstones, and deletes those that there are.
+    /// Returns the version of each file, by its name. If it `forgets`, it leaves no tombstones, and deletes those that there are.
     async fn delete_files(
         &self,
         repository: &Repository,
         package: &str,
         is_named: &(dyn Fn(&File) -> bool + Sync),
         forgets: bool,
-    ) -> Result<BTreeSet<String>> {
+    ) -> Result<BTreeMap<String, String>> {
         for attempt in 0..ATTEMPTS_MAX {
             let rows = self.rows(repository.content(), package, "").await?;
             let named: Vec<_> =
                 rows.all.iter().filter(|row| is_named(&row.file) && (forgets || !row.is_deleted)).collect();
-            let names = named.iter().map(|row| row.file.name.clone()).collect();
+            let names = named.iter().map(|row| (row.file.name.clone(), row.file.version.clone())).collect();
             let plan = changes::of_deletion(named, forgets)?;
             if self.apply(repository, (package, rows.revision), plan).await? {
                 return Ok(names);

@@ -85,7 +85,8 @@ impl Pypi {
     /// Removes every file of a project, and its page. The names of the files and that of the project stay taken. Returns
     /// whether there was anything.
     pub(crate) async fn remove_project(&self, place: &Place) -> Result<bool, ApiError> {
-        for tag in self.tags_of(place, None).await? {
+        let names = self.files_of(place, None).await?;
+        for tag in names.iter().filter_map(FileName::tag).collect::<BTreeSet<_>>() {
             self.untag(place, &tag, Afterwards::Taken).await?;
         }
         let was_there = self.release(place).await?;
@@ -93,15 +94,16 @@ impl Pypi {
         Ok(was_there)
     }
 
-    /// Removes the files of a version, or all, and returns their number. If their names become free, so do those that
-    /// were deleted earlier. The name of the project becomes free only with all versions at once.
+    /// Removes the files of a version, or all, and returns their number and their versions. If their names become free,
+    /// so do those that were deleted earlier. The name of the project becomes free only with all versions at once.
     pub(crate) async fn remove_version(
         &self,
         place: &Place,
         version: Option<&Version>,
         afterwards: Afterwards,
-    ) -> Result<usize, ApiError> {
-        let tags = self.tags_of(place, version).await?;
+    ) -> Result<(usize, BTreeSet<String>), ApiError> {
+        let names = self.files_of(place, version).await?;
+        let tags: BTreeSet<_> = names.iter().filter_map(FileName::tag).collect();
         let mut files = 0;
         for tag in &tags {
             files += usize::from(self.untag(place, tag, afterwards).await?);
@@ -121,14 +123,14 @@ impl Pypi {
             return Err(ApiError::NotFound(format!("{place}{version}")));
         }
         info!(%place, files, "Removed");
-        Ok(files)
+        Ok((files, names.iter().map(|name| name.version.to_string()).collect()))
     }
 
-    /// The tags of the files of one version, or of all versions.
-    async fn tags_of(&self, place: &Place, version: Option<&Version>) -> Result<BTreeSet<Tag>, ApiError> {
+    /// The files of one version, or of all versions.
+    async fn files_of(&self, place: &Place, version: Option<&Version>) -> Result<Vec<FileName>, ApiError> {
         let mut files = file::stored(&self.context.registry, place).await?;
         files.retain(|(name, _)| version.is_none_or(|version| name.version == *version));
-        Ok(files.iter().filter_map(|(name, _)| name.tag()).collect())
+        Ok(files.into_iter().map(|(name, _)| name).collect())
     }
 
     /// The proxy must forget what it has refused while the name was taken.

@@ -171,8 +171,8 @@ async fn remove(
     let version = version.map(|text| text.parse().map_err(|_| invalid(&text))).transpose()?;
     let place = place(&repository.parse()?, &package)?;
     let afterwards = if forget { Afterwards::Free } else { Afterwards::Taken };
-    let deleted = plugin.remove_version(&place, version.as_ref(), afterwards).await?;
-    Ok(Answer(json!({ "deleted": deleted })))
+    let (deleted, versions) = plugin.remove_version(&place, version.as_ref(), afterwards).await?;
+    Ok(Answer(json!({ "deleted": deleted, "package": place.project.as_str(), "versions": versions })))
 }
 
 async fn purge(State(plugin): Plugin, Parameters(purge, _): Parameters<Purge>) -> Result<Answer, ApiError> {

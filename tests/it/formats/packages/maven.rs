@@ -106,6 +106,18 @@ fn maven_and_gradle_deploy_and_resolve_each_others_snapshots() {
     rights_are_checked(&world);
     two_members_supply_an_assigned_name(&world);
     an_excepted_file_passes_with_a_wrong_checksum(&world);
+    all_builds_of_a_snapshot_are_dropped(&world);
+}
+
+fn all_builds_of_a_snapshot_are_dropped(world: &World) {
+    let said = world.sh(
+        "for build in 1 2 3; do pom com.acme leak 1-SNAPSHOT | put com/acme/leak/1-SNAPSHOT/leak-1-20200101.120000-$build.pom; done
+        gossamer package delete maven/shop com.acme:leak@1-20200101.120000-1
+        gossamer package delete maven/shop com.acme:leak@1-SNAPSHOT --forever --output json",
+    );
+    assert!(said.contains("com.acme:leak@1-20200101.120000-3"), "{said}");
+    let deleted = world.sh("gossamer repo undo maven/shop");
+    assert!(!deleted.contains("leak"), "{deleted}");
 }
 
 fn two_members_supply_an_assigned_name(world: &World) {

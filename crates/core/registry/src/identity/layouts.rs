@@ -102,6 +102,17 @@ pub(crate) fn is_unreleased(part: &RepositoryName, name: &str, group: &str) -> b
     (is_of(part, "maven") && group.ends_with("SNAPSHOT")) || (is_of(part, "go") && name.ends_with(".info"))
 }
 
+/// Whether the deletion of the version `typed` also takes this other one: a build of a Maven snapshot, or another
+/// spelling in Python.
+pub fn is_deleted_with(part: &RepositoryName, typed: &str, version: &str) -> bool {
+    static BUILD: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"^[0-9]{8}\.[0-9]{6}-[0-9]+$").ok());
+    if is_of(part, "maven") {
+        let build = typed.strip_suffix("SNAPSHOT").and_then(|stem| version.strip_prefix(stem));
+        return build.zip(BUILD.as_ref()).is_some_and(|(build, grammar)| grammar.is_match(build));
+    }
+    is_of(part, "pypi") && significant_words(typed).is_some_and(|it| Some(it) == significant_words(version))
+}
+
 // === yum ===
 
 /// Whether the settings let an upload replace a published RPM, as in Beskar.
@@ -224,6 +235,18 @@ fn version_words(version: &str) -> Option<Vec<String>> {
         words.extend(
             text.split(PYPI_SEPARATORS).map(|word| format!("{label} {}", word.trim_start_matches('0'))),
         );
+    }
+    Some(words)
+}
+
+/// Without the zeros at the end of the release, since `1.0` is `1.0.0`.
+fn significant_words(version: &str) -> Option<Vec<String>> {
+    let mut words = version_words(version)?;
+    let is_number = |word: &String| word.starts_with("release ");
+    while let Some(last) = words.iter().rposition(is_number)
+        && words.get(last).is_some_and(|word| word == "release ")
+    {
+        words.remove(last);
     }
     Some(words)
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gossamer_guards::ecosystems;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{Deleted, DeletedBy};
+use gossamer_registry::identity::layouts;
 use gossamer_server_api::{Fields, api};
 use gossamer_wildcard::{Syntax, split_version};
 
@@ -127,21 +128,35 @@ impl Named {
         })
     }
 
+    /// Whether `package delete` with this name would have taken it, although that has another version.
+    pub fn is_deleted_with(&self, name: &str) -> bool {
+        let (package, Some(typed)) = split_version(name) else { return false };
+        self.version_of(package).is_some_and(|version| layouts::is_deleted_with(&self.stored, typed, version))
+    }
+
+    /// None unless it is a version of one of these packages. Some formats take `My_Lib` for `my-lib`.
+    fn version_of(&self, packages: &str) -> Option<&str> {
+        let (package, version) = self.release.as_ref()?;
+        let is_spelling = |ecosystem| {
+            ecosystems::normalised(ecosystem, package) == ecosystems::normalised(ecosystem, packages)
+        };
+        let is_named = package == packages || Syntax::Package.matches(packages, package);
+        (is_named || self.ecosystem().is_some_and(is_spelling)).then_some(version)
+    }
+
+    fn ecosystem(&self) -> Option<&'static str> {
+        ecosystems::of_format(self.stored.plugin()?.as_str())
+    }
+
     fn matches(&self, pattern: &str) -> bool {
         let is_name = |name: &str| name == pattern || Syntax::Package.matches(pattern, name);
-        // Some formats take `My_Lib` for `my-lib`, and NuGet takes `1.0.0-RC` for `1.0.0-rc`.
-        let format = self.stored.plugin();
-        let ecosystem = format.and_then(|format| ecosystems::of_format(format.as_str()));
-        let folded = |name: &str| ecosystem.map(|ecosystem| ecosystems::normalised(ecosystem, name));
         let (packages, versions) = split_version(pattern);
-        let is_release = self.release.as_ref().is_some_and(|(package, version)| {
-            let is_package =
-                package == packages || (ecosystem.is_some() && folded(package) == folded(packages));
-            let is_version = |given: &str| {
+        let is_release = self.version_of(packages).is_some_and(|version| {
+            // NuGet takes `1.0.0-RC` for `1.0.0-rc`.
+            versions.is_none_or(|given| {
                 Syntax::Package.matches(given, version)
-                    || (ecosystem == Some("NuGet") && given.eq_ignore_ascii_case(version))
-            };
-            (is_package || Syntax::Package.matches(packages, package)) && versions.is_none_or(is_version)
+                    || (self.ecosystem() == Some("NuGet") && given.eq_ignore_ascii_case(version))
+            })
         });
         let has_digest =
             self.is_overwritten() && self.rows.iter().any(|row| row.digest.to_string() == pattern);

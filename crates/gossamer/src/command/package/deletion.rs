@@ -1,9 +1,9 @@
 //! `gossamer package delete`, for every kind.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 
 use anyhow::{Context as _, ensure};
-use gossamer_guards::ecosystems;
 use gossamer_policy::Verb;
 use gossamer_wildcard::split_version;
 use reqwest::Method;
@@ -22,14 +22,6 @@ pub(super) struct Deletion<'a> {
     pub(super) package: String,
     pub(super) forget: bool,
     pub(super) forever: bool,
-}
-
-/// Some formats accept several spellings of a package's name, and list its deletion under one.
-fn as_stored(kind: &str, name: &str) -> String {
-    let Some(ecosystem) = ecosystems::of_format(kind) else { return name.to_owned() };
-    let (package, version) = split_version(name);
-    let package = ecosystems::normalised(ecosystem, package);
-    version.map_or(package.clone(), |version| format!("{package}@{version}"))
 }
 
 impl Deletion<'_> {
@@ -56,13 +48,18 @@ impl Deletion<'_> {
         if self.forever {
             // The list of deletions would take it for a pattern, and drop more than is deleted here.
             ensure!(!name.contains(['*', '?']), "--forever takes one name, without wildcards");
-            let name = as_stored(repository.kind(), name);
-            // A whole package needs one look, and not one for each version.
-            let is_stored = async |versions: &[&str]| match split_version(&name) {
-                (package, None) => files::has_own(&self.content, &[package]).await,
-                (_, Some(_)) => files::has_own(&self.content, versions).await,
+            let is_stored = async |names: &[&str]| {
+                if split_version(name).1.is_some() {
+                    return files::has_own(&self.content, names).await;
+                }
+                // A whole package needs one look for each spelling, and not one for each version.
+                let mut packages = BTreeSet::from([name]);
+                if has_calls_for_packages(repository) {
+                    packages.extend(names.iter().map(|name| split_version(name).0));
+                }
+                files::has_own(&self.content, &Vec::from_iter(packages)).await
             };
-            undo::forever(api, repository.name(), &name, self.delete(), is_stored).await
+            undo::forever(api, repository.name(), name, self.delete(), is_stored).await
         } else {
             self.delete().await
         }

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Answer, Api};
 use crate::cli::Output;
+use crate::command::answer::items;
 use crate::command::managed::Managed;
 use crate::exit::Failure;
 use crate::{names, print, size};
@@ -93,19 +94,12 @@ pub(in crate::command) async fn forever(
     deleting: impl Future<Output = anyhow::Result<(Value, String)>>,
     is_stored: impl AsyncFnOnce(&[&str]) -> anyhow::Result<bool>,
 ) -> anyhow::Result<(Value, String)> {
-    // A format can take a name for several versions, or for another spelling of one.
-    let package = Some(split_version(name).0);
-    let earlier = read(api, repository, package).await?.typed.deleted;
     let deleted = deleting.await;
     if deleted.as_ref().is_err_and(|error| !Failure::is_not_found(error)) {
         return deleted;
     }
-    let is_new = |deletion: &Deletion| !deletion.is_by_rule && !earlier.contains(deletion);
-    let is_named = read(api, repository, Some(name)).await?.typed.deleted.iter().any(is_new);
-    let mut names = read(api, repository, package).await?.typed.deleted;
-    // Others may delete other versions at the same time.
-    names.retain(|deletion| !is_named && name != "*" && is_new(deletion));
-    let names: Vec<_> = names.iter().map(|deletion| deletion.name.as_str()).chain([name]).collect();
+    let stored = deleted.as_ref().map(|(answer, _)| as_stored(name, answer)).unwrap_or_default();
+    let names: Vec<_> = stored.iter().map(String::as_str).chain([name]).collect();
     let dropped = api.ask_with(calls::DROP_DELETIONS, &named(repository, &names)).await;
     let ((mut answer, sentence), mut dropped) = match (deleted, dropped) {
         (Err(error), Err(_)) => return Err(error),
@@ -113,7 +107,11 @@ pub(in crate::command) async fn forever(
         (Ok(deleted), Err(error)) if name == "*" && Failure::is_not_found(&error) => {
             (deleted, DroppedDeletions::default())
         }
-        (Ok(_), Err(error)) if Failure::is_not_found(&error) => anyhow::bail!(IS_BACK),
+        (Ok(_), Err(error)) if Failure::is_not_found(&error) => {
+            anyhow::bail!(
+                "another command has dropped it or brought it back meanwhile: to make sure, repeat this one"
+            )
+        }
         (Ok(_), Err(error)) => {
             return Err(error).context("it is deleted, but not dropped: repeat the command");
         }
@@ -133,6 +131,16 @@ pub(in crate::command) async fn forever(
         fields.insert("forever".to_owned(), json!(dropped));
     }
     Ok((answer, format!("{sentence} {}", remains(&dropped))))
+}
+
+/// A format can take a name for several versions, or for another spelling of one. Its answer says what it has deleted.
+fn as_stored(name: &str, answer: &Value) -> Vec<String> {
+    let Some(package) = answer.get("package").and_then(Value::as_str) else { return Vec::new() };
+    if split_version(name).1.is_none() {
+        return vec![package.to_owned()];
+    }
+    let versions = items(answer, "versions").filter_map(Value::as_str);
+    versions.map(|version| format!("{package}@{version}")).collect()
 }
 
 /// The image that had this tag when it was last deleted.

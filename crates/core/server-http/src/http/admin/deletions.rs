@@ -70,7 +70,7 @@ pub(super) async fn undo(
     let found = find(&admin, &by, &parts, &repository, Purpose::Undo).await?;
     let settings = DeletedSettings::find(&admin, &parts, &repository, &found).await?;
     let restores_settings = names == ["*"] && !settings.is_empty();
-    let (selected, unknown) = select(&by, found.all, &names).await?;
+    let (selected, unknown) = select(&by, found.all, &names, Purpose::Undo).await?;
     let selected = to_undo(selected, &names);
     let missing = if selected.is_empty() { names.first() } else { unknown.first() };
     if let Some(name) = missing
@@ -155,7 +155,7 @@ pub(super) async fn drop_for_good(
     let (mut copies, mut sharing) = (BTreeSet::new(), BTreeSet::new());
     loop {
         let found = find(&admin, &by, &parts, &repository, Purpose::Drop).await?;
-        let (selected, _) = select(&by, found.all, &names).await?;
+        let (selected, _) = select(&by, found.all, &names, Purpose::Drop).await?;
         let mut by_part = BTreeMap::<_, [Vec<_>; 2]>::new();
         for named in &selected {
             let [own, companions] = by_part.entry(&named.stored).or_default();
@@ -238,6 +238,7 @@ async fn select(
     by: &Principal,
     all: Vec<Named>,
     names: &[String],
+    purpose: Purpose,
 ) -> Result<(Vec<Named>, BTreeSet<String>), Problem> {
     if !(1..=NAMES_MAX).contains(&names.len()) || names.iter().any(|name| name.len() > NAME_BYTES_MAX) {
         return Err(bad(format!("give 1 to {NAMES_MAX} names of up to {NAME_BYTES_MAX} bytes")));
@@ -251,7 +252,9 @@ async fn select(
         for named in all {
             let mut meant = None;
             for name in &names {
-                if let Some(narrowed) = named.narrowed(name) {
+                let with_it =
+                    || (purpose == Purpose::Drop && named.is_deleted_with(name)).then(|| named.clone());
+                if let Some(narrowed) = named.narrowed(name).or_else(with_it) {
                     unknown.remove(name);
                     meant.get_or_insert(narrowed);
                 }
@@ -335,6 +338,6 @@ async fn find_again(
 ) -> Result<Option<Named>, Problem> {
     let repository = Place::of(&admin.gateway, named.stored.clone()).repository;
     let found = find(admin, by, parts, &repository, Purpose::Undo).await?;
-    let (selected, _) = select(by, found.all, names).await?;
+    let (selected, _) = select(by, found.all, names, Purpose::Undo).await?;
     Ok(to_undo(selected, names).into_iter().find(|it| it.stored == named.stored && it.name == named.name))
 }
