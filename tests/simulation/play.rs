@@ -18,6 +18,9 @@ thread_local! {
     pub static PATIENCE: Cell<Duration> = const { Cell::new(Duration::from_secs(30)) };
 }
 
+/// How long a format may take to clean up after an upload.
+const CLEAN_UP_DELAY: Duration = Duration::from_secs(3);
+
 pub struct Game {
     possible: Possible,
     product: Product,
@@ -87,10 +90,14 @@ impl Game {
 
     /// Returns whether the product has accepted the step.
     async fn act(&mut self, step: Step) -> Result<bool, Fault> {
+        if let Step::Operate(Operation::Subscriber { is_late }) = step {
+            let compared = self.product.compare_subscriber(self.possible.all(), is_late).await;
+            compared.map_err(broken("subscribers know what is published"))?;
+        }
         let is_certain = self.model().judge(step) == Verdict::Accept;
         let before = if is_certain { None } else { Some(self.traces(self.model().in_member(step)).await) };
         let answer = self.product.act(self.possible.first(), step).await;
-        let answer = answer.map_err(broken("previews and subscribers are right"))?;
+        let answer = answer.map_err(broken("a preview equals its run"))?;
         let compared = self.possible.keep(|model| compare_answer(model.judge(step), &answer));
         let compared =
             compared.map_err(|detail| format!("{detail}\n  usage before: {:?}", self.model().usage));
@@ -164,6 +171,10 @@ impl Game {
 
     /// Waits until one model agrees with the usage and with all these looks of the administrator.
     async fn until_agreed(&mut self, looks: &[(Repo, Way)]) -> Result<(), String> {
+        let began = Instant::now();
+        let has_rule =
+            |model: &Model| looks.iter().any(|(repo, _)| exceptions::is_cleaned_up_later(model, *repo));
+        let may_clean_up = self.possible.all().iter().any(has_rule);
         patiently(async || {
             let mut seen = Vec::new();
             for (repo, way) in looks.iter().copied() {
@@ -171,10 +182,15 @@ impl Game {
                     seen.push((repo, way, self.product.look(Who::Admin, repo, way).await?.0));
                 }
             }
-            self.possible.keep(|model| {
+            let agrees = |model: &Model| {
                 seen.iter()
                     .try_for_each(|(repo, way, found)| model.check_look(Who::Admin, *repo, *way, found))
-            })
+            };
+            // The state before a clean-up can fit a wrong model, and must not rule out the right one.
+            if may_clean_up && began.elapsed() < CLEAN_UP_DELAY {
+                return self.possible.all().iter().try_for_each(agrees);
+            }
+            self.possible.keep(agrees)
         })
         .await?;
         self.possible.each(|model| looks.iter().for_each(|(repo, way)| model.note_use(*repo, *way)));

@@ -151,7 +151,7 @@ impl Product {
             return Ok(answer);
         }
         if let Step::Operate(operation) = step {
-            self.operate(model, operation).await?;
+            self.operate(operation).await;
         }
         match commands::of(step) {
             Some((who, command)) if exceptions::may_preview_without_rights(step, model.judge(step)) => {

@@ -54,8 +54,9 @@ impl Model {
             repository.delete(now, |image| !needed.contains(&image.build));
             // A platform that only an index without a tag needs loses its own tags.
             let expired = repository.live.iter().filter(|image| surplus.contains(&image.build));
-            for tag in expired.flat_map(|image| image.names.keys().copied()).collect::<Vec<_>>() {
-                repository.delete_tag(tag, now);
+            let tags = expired.map(|image| Vec::from_iter(image.names.keys().copied()));
+            for of_image in tags.filter(|tags| !tags.is_empty()).collect::<Vec<_>>() {
+                repository.delete_tags(&of_image, now);
             }
         } else {
             let files = self.surplus_files(repo, self.at(repo), rule);

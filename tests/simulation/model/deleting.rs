@@ -50,7 +50,7 @@ impl Model {
         }
         let repository = self.at_mut(repo);
         match how {
-            _ if repo.0 == Kind::Image => repository.delete_tag(item, now),
+            _ if repo.0 == Kind::Image => repository.delete_tags(&[item], now),
             Deleting::Plain => repository.delete_versions(now, is_meant),
             Deleting::ThroughV2 => drop(repository.delete(now, is_meant)),
             Deleting::Forget => {

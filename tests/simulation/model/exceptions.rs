@@ -6,7 +6,7 @@ use super::orders::Outcome;
 use super::repository::{Artifact, Repository};
 use super::{Model, Verdict, quota};
 use crate::generate::touched;
-use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
+use crate::names::{Build, Item, Kind, Package, Place, Repo, Scope, Team, Who, platforms};
 use crate::step::{Action, Change, Deleting, Operation, Setting, Step, Way};
 
 const UNDO_HOURS: u64 = 7 * 24;
@@ -25,9 +25,7 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
                 Change::Undo(_) | Change::Restore { .. } | Change::Delete(_, Deleting::ThroughV2)
             );
             let has_stored_index = matches!(repo.0, Kind::Pypi | Kind::Yum);
-            // `operating/retention.md`: packages and files are cleaned up after each upload.
-            let is_cleaned_up = repo.0 != Kind::Image && before.rule_of(repo).is_some();
-            (bypasses_format && has_stored_index) || is_cleaned_up
+            (bypasses_format && has_stored_index) || is_cleaned_up_later(before, repo)
         }
         // `operating/backup.md`: after a restore, each plugin brings itself in line with the registry.
         // `reference/formats/rpm.md`: replaced lists go in the background, and so does what a clean-up finds after a wait.
@@ -39,14 +37,17 @@ pub fn takes_effect_later(before: &Model, step: Step) -> bool {
     }
 }
 
+/// `operating/retention.md`: packages and files are cleaned up after each upload.
+pub fn is_cleaned_up_later(model: &Model, repo: Repo) -> bool {
+    repo.0 != Kind::Image && repo.1 != Place::Follower && model.rule_of(repo).is_some()
+}
+
 /// `reference/storage.md`, "Requests at the same time": these are several changes, between which others can come.
 pub(super) fn has_several_commits(model: &Model, action: Action) -> bool {
     let Action::Change(_, repo, change) = action else { return false };
-    // A promotion copies attachments first. Their subject may go meanwhile, or its tag may be taken.
+    // A promotion copies attachments first. They stay if their subject is then refused, or has gone meanwhile.
     if let Change::Promote { from, item, .. } = change {
-        let [source, target] = [repo.beside(from), repo].map(|it| model.at(it).own(item));
-        let is_present = source.zip(target).is_some_and(|(source, target)| source.build == target.build);
-        return source.is_some_and(|it| !it.attachments.is_empty()) && (is_present || repo.0 == Kind::Image);
+        return model.at(repo.beside(from)).own(item).is_some_and(|source| !source.attachments.is_empty());
     }
     // The client of an attachment asks for its subject first, and a version of Maven is two uploads.
     matches!(change, Change::Restore { .. } | Change::Attach(..))
@@ -60,7 +61,7 @@ pub(super) fn frees_name_later(model: &Model, action: Action) -> bool {
     model.settings.members.contains(&repo) || model.has_upstream(repo)
 }
 
-/// The same section: an upload fails if its repository is deleted or its file dropped. So does the deletion of an image whose tags
+/// The same section: an upload fails if its repository is deleted or its content dropped. So does the deletion of an image whose tags
 /// change, `--forget` of a name that comes back, and what meets a sync. But an undo or a deletion that another has done succeeds.
 pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -> bool {
     let (Action::Change(_, repo, change), Action::Change(_, its, other_change)) = (action, other) else {
@@ -69,8 +70,15 @@ pub(super) fn may_do_nothing(action: Action, outcome: &Outcome, other: Action) -
     match (change, outcome, other_change) {
         (Change::Publish(..) | Change::Push(_), Outcome::Refused, Change::DeleteRepository) => its == repo,
         (Change::Publish(item, _), Outcome::Refused, Change::Delete(dropped, Deleting::Forever)) => {
-            its == repo && item == dropped && repo.0 != Kind::Image
+            // The content of npm's `latest` is its version, in whichever package.
+            let shares_content = item == dropped || (repo.0 == Kind::Npm && item.1 == dropped.1);
+            its == repo && shares_content && repo.0 != Kind::Image
         }
+        (
+            Change::Publish(_, build) | Change::Push(build),
+            Outcome::Refused,
+            Change::DeleteImage { build: dropped, is_forever: true },
+        ) => its == repo && build == dropped,
         (_, Outcome::Refused, Change::Sync) | (Change::Sync, Outcome::Refused, _) => its == repo,
         (Change::Delete(_, Deleting::Forget), Outcome::Refused, _) => its == repo && other_change.adds(),
         (Change::DeleteImage { .. }, Outcome::Refused, _) => its == repo,
@@ -102,6 +110,7 @@ pub(super) fn may_be_undone(action: Action, other: Action) -> bool {
 }
 
 /// The same section: `--forever` deletes and then drops. Content that comes back in between stays, and it fails.
+/// It also fails if another has dropped that content first.
 pub(super) fn without_drop(action: Action, other: Action) -> Option<Action> {
     let (Action::Change(who, repo, change), Action::Change(.., other)) = (action, other) else { return None };
     let plain = if let Change::Delete(item, Deleting::Forever) = change {
@@ -111,7 +120,7 @@ pub(super) fn without_drop(action: Action, other: Action) -> Option<Action> {
     } else {
         return None;
     };
-    other.adds().then_some(Action::Change(who, repo, plain))
+    (other.adds() || other == change).then_some(Action::Change(who, repo, plain))
 }
 
 /// The same section: the deletion of a plain file spares content that has overwritten it meanwhile.
@@ -140,6 +149,34 @@ pub(super) fn may_end_with(action: Action, other: Action) -> bool {
     repo == Repo(Kind::Image, place) && matches!(change, Change::DeleteRepository | Change::DeleteSnapshot)
 }
 
+/// The same section: rights are checked when a request begins, and the readers of a repository end with it.
+pub(super) fn may_have_read_before(action: Action, other: Action) -> bool {
+    let Action::Set(_, Setting::Include(kind, place, true)) = action else { return false };
+    other.change() == Some((Repo(kind, place), Change::DeleteRepository))
+}
+
+/// The same section: a promotion copies the platforms of an index first. They stay if the index is then refused.
+pub(super) fn may_leave_platforms(
+    model: &Model,
+    action: Action,
+    other: Action,
+) -> Option<([Repo; 2], Build)> {
+    let Action::Change(_, target, Change::Promote { from, item, .. }) = action else { return None };
+    let source = target.beside(from);
+    let index = model.at(source).own(item)?.build;
+    let has_changed_target = touched(model.in_member(other.step())).0 == Some(target);
+    (has_changed_target && !platforms(target.0, index).is_empty()).then_some(([source, target], index))
+}
+
+/// The same section: the deletion of a repository goes on until nothing is left. So it can take an upload that was only
+/// possible after its first change.
+pub(super) fn may_delete_again(action: Action, ended_before: Action) -> bool {
+    let Some(((repo, change), (its, other))) = action.change().zip(ended_before.change()) else {
+        return false;
+    };
+    change == Change::DeleteRepository && its == repo && other.adds()
+}
+
 /// The same section: a setting can stop a command of several changes halfway, which then waits for its repetition.
 pub(super) fn may_stop_at_setting(actions: &[Action]) -> bool {
     let changes = || actions.iter().filter_map(|action| action.change()).map(|(_, change)| change);
@@ -162,17 +199,15 @@ pub(super) fn may_stop_at_setting(actions: &[Action]) -> bool {
 }
 
 /// `operating/retention.md`: a clean-up follows an upload, so another action can come between the two. That matters if
-/// it deletes, undoes, changes the rule, or overwrites a plain file.
+/// it deletes, undoes, changes the rule, moves `latest`, or overwrites a plain file.
 pub(super) fn may_outrun_clean_up(model: &Model, actions: &[Action]) -> bool {
     let changes = || actions.iter().filter_map(|action| action.change());
-    let is_cleaned_up = |(repo, change): &(Repo, Change)| {
-        change.adds() && repo.0 != Kind::Image && repo.1 != Place::Follower && model.rule_of(*repo).is_some()
-    };
+    let is_cleaned_up = |(repo, change): &(Repo, Change)| change.adds() && is_cleaned_up_later(model, *repo);
     let sets_rule = actions.iter().any(|action| matches!(action, Action::Set(_, Setting::Keep(..))));
     changes().filter(is_cleaned_up).any(|(repo, _)| {
         let beside = || changes().filter(|(other, _)| *other == repo).map(|(_, change)| change);
-        let depends_on_it =
-            repo.0 == Kind::Static || beside().any(|change| matches!(change, Change::Undo(_)));
+        let spares_a_version = |change| matches!(change, Change::Undo(_) | Change::MoveLatest(_));
+        let depends_on_it = repo.0 == Kind::Static || beside().any(spares_a_version);
         sets_rule || beside().any(Change::deletes) || (depends_on_it && beside().count() > 1)
     })
 }

@@ -56,6 +56,14 @@ impl Model {
     pub fn after_orders(&self, played: &[Played]) -> Vec<Result<Self, String>> {
         let mut results = Vec::new();
         self.at_once().follow(played, &mut Vec::new(), &mut results);
+        let is_accepted = |it: &&Played| matches!(it.outcome, Outcome::Accepted);
+        for (position, late) in played.iter().enumerate().filter(|(_, it)| is_accepted(it)) {
+            let mut meanwhile = played[late.after..position].iter().filter(is_accepted);
+            if meanwhile.any(|other| exceptions::may_delete_again(late.action, other.action)) {
+                let again = results.iter().flatten().map(|model| model.after(late.action, &late.outcome));
+                results.extend(Vec::from_iter(again));
+            }
+        }
         for model in results.iter_mut().flatten() {
             // A blob may have arrived after a deletion that comes later in the order.
             for Played { action, .. } in played.iter().filter(|it| !matches!(it.outcome, Outcome::Accepted)) {
@@ -114,36 +122,9 @@ impl Model {
                 continue;
             }
             done.push(position);
-            let mut readings = vec![self.after(*action, outcome)];
-            let others =
-                || played.iter().enumerate().filter(|(other, _)| *other != position).map(|(_, it)| it.action);
-            // What the model accepts must take effect.
-            let must_act = matches!(outcome, Outcome::Accepted) && readings[0].is_ok();
-            if !must_act && others().any(|other| exceptions::may_do_nothing(*action, outcome, other)) {
-                readings.push(Ok(self.clone()));
-            }
-            if matches!(outcome, Outcome::Refused)
-                && others().any(|other| exceptions::may_be_undone(*action, other))
-            {
-                readings.push(self.after(*action, &Outcome::Accepted));
-            }
-            let accepted = played.iter().filter(|other| matches!(other.outcome, Outcome::Accepted));
-            if matches!(outcome, Outcome::Refused)
-                && let Some(deletion) =
-                    accepted.clone().find_map(|other| exceptions::without_drop(*action, other.action))
-            {
-                let mut doubtful = self.clone();
-                doubtful.doubt_earlier_deletions(deletion);
-                readings.push(doubtful.after(deletion, &Outcome::Accepted));
-            }
-            let is_overtaken = |other: &Played| {
-                exceptions::may_spare_newer(*action, other.action)
-                    || exceptions::may_end_with(*action, other.action)
-            };
-            if accepted.clone().any(is_overtaken) {
-                readings.push(Ok(self.clone()));
-            }
-            for reading in readings {
+            let mut others = played.to_vec();
+            others.remove(position);
+            for reading in self.readings(*action, outcome, &others) {
                 match reading {
                     Ok(next) => next.follow(played, done, results),
                     Err(reason) => results.push(Err(format!("in the order {done:?}, the last {reason}"))),
@@ -151,6 +132,54 @@ impl Model {
             }
             done.pop();
         }
+    }
+
+    /// What one action can have done next: what it does alone, and what the manual allows beside these others.
+    fn readings(&self, action: Action, outcome: &Outcome, others: &[Played]) -> Vec<Result<Self, String>> {
+        let mut readings = vec![self.after(action, outcome)];
+        let is_refused = matches!(outcome, Outcome::Refused);
+        let is_accepted = matches!(outcome, Outcome::Accepted);
+        let all = || others.iter().map(|other| other.action);
+        let accepted =
+            || others.iter().filter(|it| matches!(it.outcome, Outcome::Accepted)).map(|it| it.action);
+        // What the model accepts must take effect.
+        let must_act = is_accepted && readings[0].is_ok();
+        if !must_act && all().any(|other| exceptions::may_do_nothing(action, outcome, other)) {
+            readings.push(Ok(self.clone()));
+        }
+        if is_refused && all().any(|other| exceptions::may_be_undone(action, other)) {
+            readings.push(self.after(action, &Outcome::Accepted));
+        }
+        if is_refused
+            && let Some(deletion) = accepted().find_map(|other| exceptions::without_drop(action, other))
+        {
+            let mut doubtful = self.clone();
+            doubtful.doubt_earlier_deletions(deletion);
+            readings.push(doubtful.after(deletion, &Outcome::Accepted));
+            if accepted().any(|other| exceptions::may_spare_newer(action, other)) {
+                readings.push(Ok(doubtful));
+            }
+        }
+        if is_refused
+            && let Some((repos, index)) =
+                accepted().find_map(|other| exceptions::may_leave_platforms(self, action, other))
+        {
+            let mut partial = self.clone();
+            partial.copy_platforms(repos, index);
+            readings.push(partial.after(action, outcome));
+        }
+        if is_accepted && !must_act && accepted().any(|other| exceptions::may_have_read_before(action, other))
+        {
+            let mut next = self.clone();
+            next.apply(action.step());
+            readings.push(Ok(next));
+        }
+        let is_overtaken =
+            |other| exceptions::may_spare_newer(action, other) || exceptions::may_end_with(action, other);
+        if accepted().any(is_overtaken) {
+            readings.push(Ok(self.clone()));
+        }
+        readings
     }
 
     fn after(&self, action: Action, outcome: &Outcome) -> Result<Self, String> {

@@ -285,9 +285,10 @@ impl Repository {
         }
     }
 
-    pub(super) fn delete_tag(&mut self, tag: Item, now: Time) {
-        let image = self.own_mut(tag);
-        let names = image.names.extract_if(tag..=tag, |_, _| true).collect();
+    /// They are of one image, and come back together.
+    pub(super) fn delete_tags(&mut self, tags: &[Item], now: Time) {
+        let image = self.own_mut(tags[0]);
+        let names = image.names.extract_if(.., |tag, _| tags.contains(tag)).collect();
         image.lost_tag = now;
         let artifact = Artifact { names, attachments: BTreeSet::new(), ..image.clone() };
         self.deleted.push(Deletion {

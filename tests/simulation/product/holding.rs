@@ -76,7 +76,7 @@ impl Product {
         }
         let first = running.finish().await;
         let restart = plugin.map_or(Operation::RestartCore { is_killed: true }, Operation::RestartPlugin);
-        self.operate(model, restart).await.unwrap();
+        self.operate(restart).await;
         // What was held may have been upkeep, and an answer may have been on its way.
         if first.played.iter().any(|played| matches!(played.outcome, Outcome::Accepted)) {
             return Account { has_held: false, ..first };

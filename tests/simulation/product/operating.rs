@@ -5,13 +5,12 @@ use std::os::unix::fs::FileExt as _;
 use gossamer_tests::{tool, wait};
 
 use super::Product;
-use crate::model::Model;
 use crate::names::{Place, Repo, Who};
 use crate::step::Operation;
 
 impl Product {
     /// Does the part of an operation that no command does.
-    pub(super) async fn operate(&mut self, model: &Model, operation: Operation) -> Result<(), String> {
+    pub(super) async fn operate(&mut self, operation: Operation) {
         match operation {
             Operation::Wait { hours } => self.wait(hours),
             Operation::Export => {
@@ -32,11 +31,12 @@ impl Product {
             }
             Operation::Outage(true) => self.upstream.go_down(),
             Operation::Outage(false) => self.upstream.recover(),
-            Operation::Subscriber { is_late } => return self.compare_subscriber(model, is_late).await,
             Operation::Backup => self.check_backups(),
-            Operation::Collect { .. } | Operation::Apply | Operation::Offer(..) => {}
+            Operation::Collect { .. }
+            | Operation::Apply
+            | Operation::Offer(..)
+            | Operation::Subscriber { .. } => {}
         }
-        Ok(())
     }
 
     /// No restore point so far has a key in clear.

@@ -21,35 +21,38 @@ impl Product {
         ));
     }
 
-    pub(super) async fn compare_subscriber(&self, model: &Model, is_late: bool) -> Result<(), String> {
+    /// One of the models must agree.
+    pub async fn compare_subscriber(&self, models: &[Model], is_late: bool) -> Result<(), String> {
         if !is_late {
-            return compare(model, &self.subscriber, self.outdated_events).await;
+            return compare(models, &self.subscriber, self.outdated_events).await;
         }
         let receiver = Receiver::start().await;
         self.subscribe("late", &receiver);
-        let compared = compare(model, &receiver, 0).await;
+        let compared = compare(models, &receiver, 0).await;
         self.administer("webhook delete late");
         compared
     }
 }
 
-async fn compare(model: &Model, receiver: &Receiver, outdated: usize) -> Result<(), String> {
+async fn compare(models: &[Model], receiver: &Receiver, outdated: usize) -> Result<(), String> {
+    patiently(async || {
+        let events = receiver.received();
+        models.iter().map(|model| agrees(model, &events[outdated..])).reduce(Result::or).unwrap()
+    })
+    .await
+}
+
+fn agrees(model: &Model, events: &[Received]) -> Result<(), String> {
     let of_repo =
         |repo| model.at(repo).published().into_iter().map(move |(item, build)| ((repo, item), build));
     let published: Published = model.repos().into_iter().flat_map(of_repo).collect();
-    patiently(async || {
-        let told = told(model, &receiver.received()[outdated..]);
-        let lacking: Vec<_> =
-            published.iter().filter(|(name, build)| told.get(name) != Some(build)).collect();
-        let surplus: Vec<_> =
-            told.iter().filter(|(name, build)| published.get(name) != Some(build)).collect();
-        if told == published {
-            Ok(())
-        } else {
-            Err(format!("the subscriber lacks {lacking:?}, and has {surplus:?}"))
-        }
-    })
-    .await
+    let told = told(model, events);
+    if told == published {
+        return Ok(());
+    }
+    let lacking: Vec<_> = published.iter().filter(|(name, build)| told.get(name) != Some(build)).collect();
+    let surplus: Vec<_> = told.iter().filter(|(name, build)| published.get(name) != Some(build)).collect();
+    Err(format!("the subscriber lacks {lacking:?}, and has {surplus:?}"))
 }
 
 /// Follows the events as `reference/events.md` explains them.
